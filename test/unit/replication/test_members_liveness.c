@@ -8,6 +8,7 @@
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/members_fixture.h"
+#include "base/ipc/condition.h"
 
 static Node *
 next_node(const Node *node)
@@ -144,11 +145,14 @@ a_leader_resigns_if_a_majority_cannot_forward(void **state)
 	Node *leads = leader(net);
 	Backend first = begin_backend(next_node(leads)), second = begin_backend(next_node(first.node));
 	uint64_t sequence;
+	Conditions conditions;
 
 	(void) state;
 	leads->is_behind_black_hole = true;
 	sequence = propose(&first, 10);
 	assert_leader_stays(net, 10 * ELECTION);
+	conditions_read(first.node->shm, net->now_ns, &conditions);
+	assert_true(conditions.is_raised[CONDITION_NOT_REPLICATING]);
 	(void) propose(&second, 10);
 	ticks(net, 4 * ELECTION);
 	assert_ptr_not_equal(leader(net), leads);
@@ -157,9 +161,24 @@ a_leader_resigns_if_a_majority_cannot_forward(void **state)
 	end_net(net);
 }
 
+/* [raft-26] A successor could not even commit its first entry. */
+static void
+a_leader_stays_if_all_paths_are_bad(void **state)
+{
+	Net *net = begin_ready();
+	Backend backend = begin_backend(leader(net));
+
+	(void) state;
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		net->nodes[i].is_behind_black_hole = true;
+	(void) propose(&backend, 10);
+	assert_leader_stays(net, 60 * ELECTION);
+	end_net(net);
+}
+
 /* [raft-26] Without a backoff, there would be an election every three timeouts. */
 static void
-resignations_back_off_if_all_paths_are_bad(void **state)
+resignations_back_off_if_they_do_not_help(void **state)
 {
 	Net *net = begin_ready();
 	Backend backend = begin_backend(leader(net));
@@ -237,8 +256,9 @@ main(void)
 		cmocka_unit_test(a_stalled_leader_stays_without_another_majority),
 		cmocka_unit_test(a_leader_resigns_behind_a_black_hole_but_not_a_thin_link),
 		cmocka_unit_test(a_leader_resigns_if_a_majority_cannot_forward),
-		cmocka_unit_test(resignations_back_off_if_all_paths_are_bad),
+		cmocka_unit_test(resignations_back_off_if_they_do_not_help),
 		cmocka_unit_test(leadership_can_be_moved_to_a_slow_disk),
+		cmocka_unit_test(a_leader_stays_if_all_paths_are_bad),
 		cmocka_unit_test(entries_are_sent_again_only_after_a_rejection),
 	};
 

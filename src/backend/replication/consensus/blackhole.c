@@ -7,6 +7,10 @@
  * both ends must agree: the sender has something to deliver, and the receiver could take it but gets
  * no byte of it.  Followers report their end in heartbeat responses (RaftHealth).
  *
+ * A leader behind a black hole still serves reads and leases, which a successor with equally bad
+ * paths could not.  So the followers first test their paths to each other with padded probes, as in
+ * packetization layer path MTU discovery (RFC 4821).
+ *
  * src/backend/replication/consensus/blackhole.c
  */
 #include "rusd.h"
@@ -21,6 +25,8 @@
 #define REMEMBERED_ELECTIONS 15
 /* An unhealthy or silent follower may only be waiting for its disk, so it counts for this long. */
 #define STALLED_ELECTIONS 20
+/* More than a jumbo frame. */
+#define PROBE_BYTES (10 * 1024)
 
 static bool
 blockage_lasts(const Consensus *c, const Watch *watch)
@@ -47,6 +53,46 @@ has_quorum_without_leader(const Consensus *c)
 		   c->raft.voters_count / 2;
 }
 
+/* A probe is a FENCE with a payload, and its response a FENCED with one.  Older versions ignore it. */
+static void
+send_padded(Consensus *c, PeerMessageKind kind, uint64_t to, uint64_t bytes)
+{
+	static alignas(8) const uint8_t padding[PROBE_BYTES];
+
+	outbox_send(c, &(PeerMessage){.kind = kind,
+								  .raft = {.to = to, .term = c->raft.hard_state.term},
+								  .id = {.member_id = kind == PEER_FENCE ? c->raft.member_id : to},
+								  .number = 1,
+								  .payload = {padding, bytes}});
+}
+
+/* Returns true if a majority without the leader has responded to recent probes. */
+static bool
+test_paths_to_followers(Consensus *c)
+{
+	BlackHole *state = &c->blackhole;
+	const Raft *raft = &c->raft;
+	uint64_t interval_ns = BLOCKED_ELECTIONS * c->election_ns;
+	bool is_due = c->now_ns >= state->next_probe_ns;
+	uint32_t votes = 1 + raft->witness.votes;
+
+	if (is_due)
+		state->next_probe_ns = c->now_ns + interval_ns;
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		uint64_t id = raft->configuration.members[i].id;
+		uint64_t confirmed_ns = state->followers[i].confirmed_ns;
+
+		if (raft->configuration.members[i].is_learner || id == raft->member_id ||
+			id == raft->leader_id)
+			continue;
+		if (is_due)
+			send_padded(c, PEER_FENCE, id, Min(PROBE_BYTES, raft->options.message_bytes / 4));
+		votes += confirmed_ns != 0 && c->now_ns - confirmed_ns < interval_ns;
+	}
+	return votes > raft->voters_count / 2;
+}
+
 static void
 check_path_to_leader(Consensus *c)
 {
@@ -63,6 +109,9 @@ check_path_to_leader(Consensus *c)
 		state->flags |= HEALTH_STARVED;
 	if (blockage_lasts(c, &path->outbound))
 		state->flags |= HEALTH_CANNOT_FORWARD;
+	if ((c->stalls.leader_flags & HEALTH_TEST_PATHS) != 0 && raft->votes &&
+		test_paths_to_followers(c))
+		state->flags |= HEALTH_PATHS_WORK;
 }
 
 static bool
@@ -93,7 +142,6 @@ check_paths_to_followers(Consensus *c)
 {
 	BlackHole *state = &c->blackhole;
 	const Raft *raft = &c->raft;
-	RaftEvent resign = {.kind = RAFT_RESIGN};
 	uint32_t usable = 1 + witness_can_help(raft);
 	bool has_stalled = false;
 
@@ -106,18 +154,19 @@ check_paths_to_followers(Consensus *c)
 		if (progress->id == raft->member_id || raft->configuration.members[i].is_learner)
 			continue;
 		if (follower_is_cut_off(c, progress, path) && responds)
-			resign.cut_off |= UINT64_C(1) << i;
+			has_stalled = true;
 		else if ((responds && !progress->is_ill) ||
 				 path->outbound.ticks < STALLED_ELECTIONS * raft->options.election_ticks)
 			usable += !progress->is_gone;
 		else
 			has_stalled |= responds;
 	}
+	state->flags = 0;
 	/* Silence alone is left to check-quorum. */
-	if ((resign.cut_off == 0 && !has_stalled) || usable > raft->voters_count / 2 ||
-		FAULT(cut_off_leader_stays))
+	if (!has_stalled || usable > raft->voters_count / 2 || FAULT(cut_off_leader_stays))
 		return;
-	if (core_step(c, &resign)->role_changed)
+	state->flags = HEALTH_TEST_PATHS;
+	if (core_step(c, &(RaftEvent){.kind = RAFT_RESIGN})->role_changed)
 		log_warn("resigned as leader because heartbeats reach a majority, but writes do not: "
 				 "check the MTU and firewalls between the members",
 				 LOG_ID("local-member-id", raft->member_id),
@@ -138,6 +187,23 @@ blackhole_tick(Consensus *c)
 		check_paths_to_followers(c);
 	else if (raft->leader_id != 0)
 		check_path_to_leader(c);
+}
+
+bool
+blackhole_take_probe(Consensus *c, const PeerMessage *message)
+{
+	uint32_t i;
+
+	if ((message->kind != PEER_FENCE && message->kind != PEER_FENCED) ||
+		message->payload.length == 0)
+		return false;
+	i = raft_configuration_find(&c->raft.configuration, message->raft.from);
+	if (message->kind == PEER_FENCED && i < c->raft.configuration.member_count)
+		c->blackhole.followers[i].confirmed_ns = c->now_ns;
+	/* A member with a stalled disk could not vote. */
+	else if (message->kind == PEER_FENCE && (c->health.ills & ILL_FLUSH) == 0)
+		send_padded(c, PEER_FENCED, message->raft.from, sizeof(uint64_t));
+	return true;
 }
 
 void

@@ -1019,7 +1019,8 @@ typedef struct Stalls
 	Watch commit;
 	Watch followers[CONFIG_MEMBERS_MAX]; /* indexed like Raft.progress */
 	Watch rejected;
-	bool is_rejected; /* by the leader's latest heartbeat */
+	bool is_rejected;      /* by the leader's latest heartbeat */
+	uint32_t leader_flags; /* RaftHealth.flags of that heartbeat */
 	bool any_raised;
 } Stalls;
 
@@ -1040,6 +1041,7 @@ typedef struct PathState
 	Watch inbound;          /* nothing arrives */
 	Watch outbound;         /* nothing is acknowledged */
 	uint32_t blocked_ticks; /* for so long the follower counts as unable to forward */
+	uint64_t confirmed_ns;  /* when it last responded to a probe of this follower */
 } PathState;
 
 typedef struct BlackHole
@@ -1050,9 +1052,12 @@ typedef struct BlackHole
 	PathState leader;
 	uint32_t flags;                          /* for RaftHealth */
 	PathState followers[CONFIG_MEMBERS_MAX]; /* indexed like Raft.progress */
+	uint64_t next_probe_ns;
 } BlackHole;
 
 extern void blackhole_tick(Consensus *c);
+/* Returns false if the message is neither a path probe nor the response to one. */
+extern bool blackhole_take_probe(Consensus *c, const PeerMessage *message);
 extern void blackhole_note_arrival(Consensus *c, const PeerMessage *message);
 
 /* ==== announce.c: entries that this member makes by itself ==== */

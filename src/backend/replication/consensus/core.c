@@ -110,7 +110,7 @@ let_go(Consensus *c, const RaftMessage *message)
 	sending->raft.is_ill |= c->disk_is_full || c->capacity.is_low;
 	if (message->kind == MESSAGE_HEARTBEAT)
 		sending->raft.reject = stalls_cannot_replicate(c, message->to);
-	if (message->kind == MESSAGE_HEARTBEAT_ANSWER)
+	if (message->kind == MESSAGE_HEARTBEAT || message->kind == MESSAGE_HEARTBEAT_ANSWER)
 		sending->raft.health = (RaftHealth){c->raft.flush_ticks, c->blackhole.flags};
 	if (FAULT(message_before_flush))
 		sending->raft.depends_on = 0;

@@ -195,6 +195,8 @@ inbox_take_message(Consensus *c, const PeerMessage *message)
 	if (message->kind == PEER_PROPOSE || message->kind == PEER_LEASES_ASK ||
 		(message->kind == PEER_RAFT && message->raft.kind == MESSAGE_READ))
 		c->outbox.asked_ns = c->now_ns;
+	if (unlikely(blackhole_take_probe(c, message)))
+		return true;
 	blackhole_note_arrival(c, message);
 	switch (message->kind)
 	{

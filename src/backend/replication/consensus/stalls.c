@@ -135,7 +135,7 @@ stalls_cannot_replicate(const Consensus *c, uint64_t member)
 	uint32_t i = raft_configuration_find(&raft->configuration, member);
 
 	return i < raft->configuration.member_count &&
-		   (raft->progress[i].has_lost_log ||
+		   (raft->progress[i].has_lost_log || c->blackhole.followers[i].blocked_ticks > 0 ||
 			raft->progress[i].silent_ticks > raft->options.election_ticks ||
 			stall_lasts(raft, &c->stalls.followers[i], raft->progress[i].match));
 }
@@ -145,5 +145,8 @@ stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat)
 {
 	Assert(heartbeat->kind == MESSAGE_HEARTBEAT);
 	if (heartbeat->from == c->raft.leader_id && heartbeat->term == c->raft.hard_state.term)
+	{
 		c->stalls.is_rejected = heartbeat->reject;
+		c->stalls.leader_flags = heartbeat->health.flags;
+	}
 }

@@ -232,7 +232,7 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 }
 
 /*
- * Resigning does not help if all paths are bad, so it backs off exponentially: a member that has
+ * Resigning may fail to help after all, so it backs off exponentially: a member that has
  * resigned before must lead for this long first.
  */
 static uint32_t
@@ -256,11 +256,10 @@ raft_resignation_tick(Raft *raft)
  * win the next election too, so it abstains.
  */
 void
-raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update)
+raft_resign(Raft *raft, RaftUpdate *update)
 {
 	uint32_t abstention = RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 	const RaftProgress *successor = NULL;
-	uint64_t fit = cut_off;
 
 	Check(raft->role == ROLE_LEADER);
 	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft))
@@ -269,14 +268,11 @@ raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (!could_lead(raft, progress))
-			continue;
-		fit |= UINT64_C(1) << i;
-		if ((cut_off == 0 || (cut_off >> i & 1) != 0) &&
+		if (could_lead(raft, progress) && (progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
 			(successor == NULL || is_better_target(progress, successor)))
 			successor = progress;
 	}
-	if (successor == NULL || !others_can_elect(raft, fit))
+	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))
 		return;
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
 	raft->abstain_ticks = abstention + 2 * raft_vote_ticks(raft, successor->health.flush_ticks);

@@ -524,7 +524,7 @@ raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 			update->propose_status = raft_transfer(raft, event->member, update);
 			break;
 		case RAFT_RESIGN:
-			raft_resign(raft, event->cut_off, update);
+			raft_resign(raft, update);
 			break;
 		case RAFT_TAG_TERMS:
 			raft->tags_terms = true;

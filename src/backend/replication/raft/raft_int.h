@@ -248,7 +248,7 @@ extern void raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *up
 /* Call it on each tick, in any role. */
 extern void raft_resignation_tick(Raft *raft);
 /* Handles RAFT_RESIGN. */
-extern void raft_resign(Raft *raft, uint64_t cut_off, RaftUpdate *update);
+extern void raft_resign(Raft *raft, RaftUpdate *update);
 
 /* ---- leader.c: responses and time ----------------------------------------------------------- */
 extern void raft_receive_append_answer(Raft *raft, const RaftMessage *message, RaftUpdate *update);

@@ -64,7 +64,8 @@ typedef enum RaftMessageKind
 
 /*
  * What a follower reports in a HEARTBEAT_ANSWER, so that the leader can judge whether another member
- * would do better.  The caller fills it in.  Older versions send zeros.
+ * would do better.  In a HEARTBEAT, the flags are the leader's requests.  The caller fills it in.
+ * Older versions send zeros.
  */
 typedef struct RaftHealth
 {
@@ -75,6 +76,8 @@ typedef struct RaftHealth
 #define HEALTH_NO_QUORUM 1      /* without the leader, it is connected to no majority */
 #define HEALTH_STARVED 2        /* it could take entries, but none have arrived for a while */
 #define HEALTH_CANNOT_FORWARD 4 /* its proposals have not reached the leader for a while */
+#define HEALTH_PATHS_WORK 8     /* its large messages reach a majority without the leader */
+#define HEALTH_TEST_PATHS 16    /* HEARTBEAT: find that out */
 
 typedef struct RaftMessage
 {
@@ -220,8 +223,6 @@ typedef struct RaftEvent
 	 * configuration in use: that member has no connection to this one.
 	 */
 	uint64_t gone;
-	/* RESIGN: a bit for each member that exchanges heartbeats with the leader, but no entries. */
-	uint64_t cut_off;
 	bool is_wal_full; /* TICK: entries have had to wait for WAL space since the last tick */
 	uint64_t member;  /* used in TRANSFER and SNAPSHOT_SENT */
 	uint64_t read_id; /* READ: id of the earlier READ that this one repeats; 0: none */

@@ -178,7 +178,7 @@ def test_limit_of_one_member(program, mode):
 @pytest.mark.plain
 @pytest.mark.parametrize("mode", ["serve", "etcd"])
 def test_limit_of_all_members(program, mode):
-    """[consensus-30] Without a successor, the leader enforces its quota.  One member without the limit ends that."""
+    """[consensus-30] Without a successor, the leader enforces its quota.  A majority without the limit ends that."""
     with Cluster(program, 3, flags=["--quota-mode=" + mode]) as cluster:
         quota = start_limited(cluster, list(cluster.members))
         cluster.lead("m0")
@@ -189,14 +189,30 @@ def test_limit_of_all_members(program, mode):
             check(count < quota * 5 // 4, "the quota is not enforced")
         check("database space exceeded" in error[1], "after %d puts: %s" % (count, error))
         check(cluster.members["m0"].told_status().raftTerm == term, "leadership has moved between equal members")
-        cluster.members["m1"].stop()
-        run_under(cluster.members["m1"])
-        cluster.members["m1"].launch()
-        wait_until(lambda: cluster.leader() == "m1", "the member without a limit leads")
+        for member in (cluster.members["m1"], cluster.members["m2"]):
+            member.stop()
+            run_under(member)
+            member.start()
+        wait_until(lambda: cluster.leader() in ("m1", "m2"), "a member without a limit leads")
         if mode == "etcd":
             for alarm in clients[0].call("Maintenance/Alarm", clients[0].message("AlarmRequest")).alarms:
                 clients[0].call("Maintenance/Alarm", clients[0].message("AlarmRequest", action=DEACTIVATE, memberID=alarm.memberID, alarm=alarm.alarm))
         cluster.all_write(b"new")
+
+
+@pytest.mark.plain
+@pytest.mark.parametrize("mode", ["serve", "etcd"])
+def test_limit_of_a_majority(program, mode):
+    """[consensus-30] The followers enforce their quota, because the cluster would stop with them."""
+    with Cluster(program, 3, flags=["--quota-mode=" + mode]) as cluster:
+        quota = start_limited(cluster, ["m0", "m1"])
+        cluster.lead("m2")
+        client, count = Client(cluster.members["m2"].endpoint), 0
+        while not (error := error_of(client.put, b"key%d" % count, noise(1000000))):
+            count += 1
+            check(count < quota * 4, "the quota is not enforced")
+        check("database space exceeded" in error[1], "after %d puts: %s" % (count, error))
+        check(client.range(b"key0").count == 1, "a key is lost")
 
 
 @pytest.mark.plain

@@ -5,7 +5,7 @@
  * [consensus-30] Such a quota describes one host, so it is treated like a small disk.  A leader that
  * approaches it transfers leadership, and enforces it only if no other voter can take over.  A
  * follower continues into the rest of its data file, which holds five times as much
- * (startup/rlimits.c).
+ * (startup/rlimits.c), unless the quorum depends on such followers.
  *
  * src/backend/replication/consensus/capacity.c
  */
@@ -49,6 +49,17 @@ must_keep_leading(Consensus *c)
 	return c->raft.transfer_to == 0 || capacity->is_enforced;
 }
 
+static bool
+quorum_needs_limited(const Raft *raft)
+{
+	uint32_t limited = 0;
+
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		limited += !raft->configuration.members[i].is_learner &&
+				   (raft->progress[i].health.flags & HEALTH_NEAR_LIMIT) != 0;
+	return 2 * limited >= raft->voters_count;
+}
+
 void
 capacity_step(Consensus *c)
 {
@@ -56,16 +67,22 @@ capacity_step(Consensus *c)
 	BackendArea *own = c->shm->areas[PROC_RAFT];
 	uint64_t lowered = c->options.lowered_quota, used;
 
+	capacity->flags =
+		c->raft.role == ROLE_LEADER && quorum_needs_limited(&c->raft) ? HEALTH_ENFORCE_LIMIT : 0;
 	if (likely(lowered == 0))
 		return;
 	used = quota_pages_used(c) * SHM_FRAME_BYTES;
 	/* Earlier than a leader gives up, so that members with equal limits do not take turns. */
 	capacity->is_low = used >= lowered - lowered / 4;
+	capacity->flags |= capacity->is_low ? HEALTH_NEAR_LIMIT : 0;
 	if (c->raft.role == ROLE_LEADER && quota_is_near(lowered, used))
 		capacity->is_enforced = must_keep_leading(c);
 	else
 	{
-		capacity->is_enforced = c->raft.role == ROLE_LEADER && c->raft.voters_count == 1;
+		capacity->is_enforced =
+			c->raft.role == ROLE_LEADER
+				? c->raft.voters_count == 1
+				: c->raft.votes && (c->stalls.leader_flags & HEALTH_ENFORCE_LIMIT) != 0;
 		capacity->next_transfer_ns = 0;
 	}
 	atomic_store_explicit(&c->shm->control->lowered_quota_is_waived, !capacity->is_enforced,

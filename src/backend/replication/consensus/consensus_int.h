@@ -383,6 +383,7 @@ typedef struct Capacity
 	bool is_low;      /* the data is so near the lowered quota that this member should not lead */
 	bool is_enforced; /* the lowered quota applies to the cluster */
 	uint64_t next_transfer_ns;
+	uint32_t flags; /* for RaftHealth */
 } Capacity;
 
 extern void capacity_step(Consensus *c);

@@ -111,7 +111,8 @@ let_go(Consensus *c, const RaftMessage *message)
 	if (message->kind == MESSAGE_HEARTBEAT)
 		sending->raft.reject = stalls_cannot_replicate(c, message->to);
 	if (message->kind == MESSAGE_HEARTBEAT || message->kind == MESSAGE_HEARTBEAT_ANSWER)
-		sending->raft.health = (RaftHealth){c->raft.flush_ticks, c->blackhole.flags};
+		sending->raft.health =
+			(RaftHealth){c->raft.flush_ticks, c->blackhole.flags | c->capacity.flags};
 	if (FAULT(message_before_flush))
 		sending->raft.depends_on = 0;
 	peers->send(peers, sending);

@@ -78,6 +78,8 @@ typedef struct RaftHealth
 #define HEALTH_CANNOT_FORWARD 4 /* its proposals have not reached the leader for a while */
 #define HEALTH_PATHS_WORK 8     /* its large messages reach a majority without the leader */
 #define HEALTH_TEST_PATHS 16    /* HEARTBEAT: find that out */
+#define HEALTH_NEAR_LIMIT 32    /* the data is near its process limit */
+#define HEALTH_ENFORCE_LIMIT 64 /* HEARTBEAT: the quorum needs such members */
 
 typedef struct RaftMessage
 {

@@ -318,6 +318,7 @@ typedef struct Handover
 	 */
 	uint64_t full_disk_ns;
 	uint64_t full_disk_next_ns; /* the next attempt to hand over because of the full disk */
+	uint64_t limit_ns;          /* proposals wait this long after since_ns */
 } Handover;
 
 /* Begins with the state that recovery has found.  Returns what raft_init() returns. */

@@ -520,7 +520,12 @@ handover_step(Consensus *c)
 	if (likely(!gives_no_index(&c->raft)))
 		handover->since_ns = 0;
 	else if (handover->since_ns == 0)
+	{
+		uint32_t vote_ticks = c->raft.transfer_to != 0 ? c->raft.target_vote_ticks : 0;
+
 		handover->since_ns = c->now_ns;
+		handover->limit_ns = c->election_ns + vote_ticks * c->options.heartbeat_ns;
+	}
 }
 
 Status
@@ -543,15 +548,13 @@ bool
 handover_waits(const Consensus *c)
 {
 	const Handover *handover = &c->handover;
-	uint32_t vote_ticks = c->raft.transfer_to != 0 ? c->raft.target_vote_ticks : 0;
-	uint64_t limit_ns = c->election_ns + vote_ticks * c->options.heartbeat_ns;
 	bool hands_over, looks_for_room;
 
 	if (c->raft.role != ROLE_LEADER)
 		return c->forward.refused_term == c->raft.hard_state.term &&
 			   c->now_ns - c->forward.refused_ns < c->options.heartbeat_ns;
 	hands_over = unlikely(gives_no_index(&c->raft)) &&
-				 (handover->since_ns == 0 || c->now_ns - handover->since_ns < limit_ns);
+				 (handover->since_ns == 0 || c->now_ns - handover->since_ns < handover->limit_ns);
 	/* A leader whose disk has just become full tries to hand over to a member with room. */
 	looks_for_room =
 		unlikely(c->disk_is_full) && c->raft.voters_count > 1 &&

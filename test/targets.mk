@@ -55,7 +55,7 @@ $(call suite, check-upgrade,              all $(RELEASES) $(SLOW_RELEASES),  tes
 # $(call cluster,NAME,FILES IN test/cluster)
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
 $(call cluster, alerts,       alerts loglines troubles conditions)
-$(call cluster, auto,         auto ownership)
+$(call cluster, auto,         auto ownership starting)
 $(call cluster, crash,        torture)
 $(call cluster, data-repair,  data_repair)
 $(call cluster, eviction,     small_cache lost_writes)

@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "base/ipc/waitevent.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 
 typedef struct ErrorRow
@@ -72,6 +73,18 @@ print_wait_events(void)
 }
 
 static void
+print_start_reasons(void)
+{
+#define START_SECTION(title)                                                                       \
+	printf("\n### %s\n\n| Row | Condition | Action | Message | Advice |\n|---|---|---|---|---|\n", \
+		   title);
+#define START_REASON(symbol, row, action, condition, message, advice)                              \
+	printf("| <a id=\"%s\"></a>%s | %s | %s | %s | %s |\n", row, row, condition, #action, message, \
+		   advice);
+#include "replication/membership/reasonlist.h"
+}
+
+static void
 print_metrics(void)
 {
 	printf("# Metrics\n\nGenerated from `src/include/base/activity/metriclist.h` and "
@@ -106,6 +119,8 @@ main(int argc, char **argv)
 
 	if (strcmp(what, "parameters") == 0)
 		config_print_markdown();
+	else if (strcmp(what, "starting") == 0)
+		print_start_reasons();
 	else if (strcmp(what, "errors") == 0)
 		print_errors();
 	else if (strcmp(what, "waitevents") == 0)

@@ -2,7 +2,7 @@
  * auto.c
  *	  Hosts under automatic membership: their candidates, probes and reconcilers.
  *
- * The decisions are the server's (membership/candidate.h and reconcile.h).  This file does what
+ * The decisions are the server's (membership/decide.h and reconcile.h).  This file does what
  * startup/auto.c and reconciler/reconciler.c do around them, and checks each decision.  Unlike a
  * real reconciler, one here does not wait for its probes and proposals, so they overtake each other.
  *
@@ -284,7 +284,11 @@ auto_move_probe(World *world, uint32_t number)
 		return;
 	if (probe->incarnation == 0 && host->state == HOST_WAITING)
 	{
-		candidate_take_report(&host->candidate, report, "timeout");
+		Sighting seen = {.outcome = report != NULL ? PROBE_ANSWERED : PROBE_UNREACHABLE,
+						 .report = report,
+						 .error = "timeout"};
+
+		candidate_take_sighting(&host->candidate, &seen, world->now);
 		host->is_probing = false;
 	}
 	else if (probe->incarnation != 0 && probe->incarnation == host->reconciler_of)
@@ -297,12 +301,13 @@ static void
 take_request(World *world, Host *host)
 {
 	History *history = host->inviter;
-	CandidateAction action = candidate_take_request(&host->candidate, &host->request, world->now);
+	bool joins = candidate_take_request(&host->candidate, &host->request, world->now);
 
 	host->inviter = NULL;
-	if (action == CANDIDATE_REDRAW)
+	if (!joins && host->candidate.facts.call == LEADER_CALLS &&
+		host->request.removed_id == host->candidate.report.member_id)
 		draw_id(world, host);
-	if (action != CANDIDATE_JOIN)
+	if (!joins)
 		return;
 	if (host->request.member_id != host->member->id)
 		sim_violation(world, host->member, "an id belongs to one volume",
@@ -317,17 +322,14 @@ take_request(World *world, Host *host)
 static void
 step_candidate(World *world, Host *host)
 {
-	CandidateAction action;
-
 	if (host->inviter != NULL)
 	{
 		take_request(world, host);
 		return;
 	}
-	action = candidate_step(&host->candidate, world->now);
-	if (action == CANDIDATE_PROBE)
-		host->is_probing = send_probe(world, host, host->candidate.next, NULL);
-	if (action == CANDIDATE_BOOTSTRAP)
+	if (candidate_must_probe(&host->candidate, world->now))
+		host->is_probing = send_probe(world, host, (uint32_t) host->candidate.next, NULL);
+	else if (candidate_step(&host->candidate, world->now) == START_BOOTSTRAP)
 		bootstrap(world, host);
 }
 

@@ -193,7 +193,7 @@ chase_seed(World *world)
 	Host *seed = &all->hosts[0];
 
 	if (all->chase == CHASE_NONE || world->healed || seed->state != HOST_WAITING ||
-		seed->candidate.next != 2 || seed->candidate.empty_count != 1 ||
+		seed->candidate.next != 2 || seed->candidate.facts.peers[1].state != PEER_EMPTY ||
 		world->now < seed->not_before)
 		return;
 	if (all->chase == CHASE_PAUSED)

@@ -124,7 +124,8 @@ peer_page(Responder *responder, const NetHttp *http)
 
 	if (!is_page(http, PROBE_PATH))
 	{
-		(void) snprintf(responder->body, BODY_BYTES, WAITING_PEER_TEXT "\n");
+		/* Earlier versions look for this text. */
+		(void) snprintf(responder->body, BODY_BYTES, "this member is waiting to start\n");
 		return 503;
 	}
 	if (call.request.cluster_id != 0)

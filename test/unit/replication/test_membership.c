@@ -257,7 +257,7 @@ probes_of_older_versions_are_read(void **state)
 	assert_int_equal(report.file_digest, 0);
 }
 
-static CandidateAction
+static bool
 invite(Candidate *candidate, uint64_t history_id, uint64_t now_ns)
 {
 	const ProbeRequest request = {.token = candidate->report.token,
@@ -269,12 +269,54 @@ invite(Candidate *candidate, uint64_t history_id, uint64_t now_ns)
 	return candidate_take_request(candidate, &request, now_ns);
 }
 
+static StartAction
+sight(Candidate *candidate, Sighting seen, uint64_t now_ns)
+{
+	seen.error = "no answer";
+	assert_true(candidate_must_probe(candidate, now_ns));
+	candidate_take_sighting(candidate, &seen, now_ns);
+	assert_false(candidate_must_probe(candidate, now_ns));
+	return candidate_step(candidate, now_ns);
+}
+
 static void
 run_round(Candidate *candidate, const ProbeReport *report, uint64_t now_ns)
 {
-	assert_int_equal(candidate_step(candidate, now_ns), CANDIDATE_PROBE);
-	candidate_take_report(candidate, report, "refused");
-	(void) candidate_step(candidate, now_ns);
+	(void) sight(
+		candidate,
+		(Sighting){.outcome = report != NULL ? PROBE_ANSWERED : PROBE_REFUSED, .report = report},
+		now_ns);
+}
+
+/* [membership-13] */
+static void
+only_its_source_ends_a_sign(void **state)
+{
+	static const ProbeReport empty,
+		led = {.state = PROBE_MEMBER, .cluster_id = 1, .leader_id = 1, .last_term = 2};
+	const Sighting endings[] = {
+		{.outcome = PROBE_ANSWERED, .report = &empty},
+		{.outcome = PROBE_ANSWERED, .report = &led, .standing = STANDING_ABSENT}};
+	static DeclaredList list;
+	static Candidate seed = {.list = &list, .report = {.member_id = 5, .name = "a"}};
+	const uint64_t minute = UINT64_C(60000000000);
+	char error[DECLARED_ERROR_BYTES];
+	uint64_t now = 0;
+
+	(void) state;
+	assert_true(declared_parse("a=http://a:1", &list, error));
+	candidate_begin(&seed, now);
+	for (size_t i = 0; i < lengthof(endings); i++)
+	{
+		candidate_take_sign(&seed, "http://b:1", SIGN_CALLING, now += minute);
+		assert_int_equal(sight(&seed, endings[i], now), START_REFUSE);
+		for (ProbeOutcome outcome = 0; outcome <= PROBE_ANSWERED; outcome++)
+			assert_int_equal(
+				sight(&seed, (Sighting){.outcome = outcome, .report = &led}, now += minute),
+				START_REFUSE);
+		assert_non_null(strstr(seed.reason, "http://b:1"));
+		assert_int_equal(sight(&seed, endings[i], now += minute), START_BOOTSTRAP);
+	}
 }
 
 /* [membership-8] */
@@ -291,16 +333,16 @@ a_candidate_joins_neither_of_two_histories(void **state)
 	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
 	candidate_begin(&candidate, 0);
 	/* It has not looked yet; then a listed member has another history; then that one is stopped. */
-	assert_int_equal(invite(&candidate, 10, 0), CANDIDATE_WAIT);
+	assert_false(invite(&candidate, 10, 0));
 	run_round(&candidate, &other, minute);
-	assert_int_equal(invite(&candidate, 10, minute), CANDIDATE_WAIT);
-	assert_non_null(strstr(candidate.reason, "joins neither: b has"));
+	assert_false(invite(&candidate, 10, minute));
+	assert_non_null(strstr(candidate.reason, "joins neither: b does not share"));
 	run_round(&candidate, NULL, 2 * minute);
-	assert_int_equal(invite(&candidate, 10, 2 * minute), CANDIDATE_JOIN);
+	assert_true(invite(&candidate, 10, 2 * minute));
 	/* Two leaders call, until one of them stops. */
-	assert_int_equal(invite(&candidate, 20, 2 * minute), CANDIDATE_WAIT);
-	assert_int_equal(invite(&candidate, 10, 2 * minute), CANDIDATE_WAIT);
-	assert_int_equal(invite(&candidate, 10, 3 * minute), CANDIDATE_JOIN);
+	assert_false(invite(&candidate, 20, 2 * minute));
+	assert_false(invite(&candidate, 10, 2 * minute));
+	assert_true(invite(&candidate, 10, 3 * minute));
 }
 
 /* [membership-12] */
@@ -317,17 +359,18 @@ only_a_member_without_a_cluster_awaits_bootstrap(void **state)
 
 	(void) state;
 	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
+	candidate_begin(&seed, 0);
+	candidate_begin(&other, 0);
 	run_round(&seed, NULL, minute);
 	assert_false(candidate_awaits_bootstrap(&seed, 2 * minute));
 	assert_false(candidate_awaits_bootstrap(&other, minute));
 	run_round(&other, NULL, minute);
 	assert_false(candidate_awaits_bootstrap(&other, minute));
 	assert_true(candidate_awaits_bootstrap(&other, 2 * minute));
-	other.sign[0] = 'x';
+	other.facts.has_unnamed_sign = true;
 	assert_false(candidate_awaits_bootstrap(&other, 2 * minute));
-	other.sign[0] = '\0';
-	other.has_obstacle = true;
-	run_round(&other, NULL, 2 * minute);
+	other.facts.has_unnamed_sign = false;
+	(void) sight(&other, (Sighting){.outcome = PROBE_REJECTED}, 2 * minute);
 	assert_false(candidate_awaits_bootstrap(&other, 3 * minute));
 	run_round(&other, NULL, 3 * minute);
 	assert_true(candidate_awaits_bootstrap(&other, 4 * minute));
@@ -442,6 +485,7 @@ main(void)
 		cmocka_unit_test(a_disk_without_a_size_is_not_full),
 		cmocka_unit_test(data_of_another_history_are_kept),
 		cmocka_unit_test(probes_of_older_versions_are_read),
+		cmocka_unit_test(only_its_source_ends_a_sign),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),
 		cmocka_unit_test(only_a_member_without_a_cluster_awaits_bootstrap),
 		cmocka_unit_test(a_file_is_declared_when_the_voters_agree),

@@ -9,6 +9,7 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <sys/mman.h>
@@ -45,6 +46,8 @@
 /* The pause after a failure doubles, because each attempt downloads a backup. */
 #define RETRY_FIRST_S 5
 #define RETRY_MAX_S 600
+/* An archive that hangs must not prevent forcing, for which rusdctl waits a minute. */
+#define COMPARE_LIMIT_S 20
 
 #define RECOVER_DOWNLOAD DATADIR_RECOVERING "/archive"
 #define RECOVER_MEMBER DATADIR_RECOVERING "/member"
@@ -306,35 +309,32 @@ recover_install(Recovery *recovery, const Catalog *catalog, const char *members,
 static void
 recover_classify(const Catalog *catalog, ArchiveReply *reply)
 {
-	const char *text =
-		"--archive-remote has backups or WAL of an earlier cluster: check that the volume is "
-		"mounted, or start all members with --initial-cluster-state=auto and "
-		"--restore-from-archive";
+	const char *text = "--archive-remote has backups or WAL of an earlier cluster, which "
+					   "--initial-cluster-state=auto with --restore-from-archive can restore";
 	uint64_t index;
 
-	reply->state = ARCHIVE_OBSTACLE;
+	reply->state = ARCHIVE_OCCUPIED;
 	if (catalog->history_count == 0 && catalog->has_other_token)
 		text = "--archive-remote has backups or WAL of a cluster with another "
-			   "--initial-cluster-token: correct the token or the path";
+			   "--initial-cluster-token (correct the token or the path)";
 	else if (catalog->history_count == 0 && catalog->has_files)
-		text = "--archive-remote has backups or WAL parts of an unknown cluster: correct the path, "
-			   "or restore them with rusdctl snapshot restore --archive-remote";
+		text = "--archive-remote has backups or WAL parts of an unknown cluster (correct the path, "
+			   "or restore them with rusdctl snapshot restore --archive-remote)";
 	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
-		text = "--archive-remote records an earlier restore, but its backups are gone: check that "
-			   "the volume is mounted, and whether the bucket was emptied";
+		text = "--archive-remote records an earlier restore, but its backups are gone, as if the "
+			   "bucket was emptied";
 	else if (catalog->history_count == 0 && catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0)
-		text = "--archive-remote records an earlier cluster, but has no backup of it: check that "
-			   "the volume is mounted";
+		text = "--archive-remote records an earlier cluster, but has no backup of it";
 	else if (catalog->history_count == 0)
-		reply->state = ARCHIVE_EMPTY;
-	else if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
-		text = "member/snap/db may be newer than --archive-remote: move that file out of the data "
-			   "directory, and restore it with rusdctl snapshot restore if it is";
-	else if (config.restore_from_archive)
 	{
-		reply->state = ARCHIVE_RESTORABLE;
-		text = "waits for the restore of --archive-remote";
+		reply->state = ARCHIVE_EMPTY;
+		text = "--archive-remote has no backup";
 	}
+	else if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
+		text = "member/snap/db may be newer than --archive-remote (move that file out of the data "
+			   "directory, and restore it with rusdctl snapshot restore if it is)";
+	else
+		reply->state = ARCHIVE_RESTORABLE;
 	(void) snprintf(reply->text, sizeof(reply->text), "%s", text);
 }
 
@@ -365,10 +365,36 @@ recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *r
 	}
 	if (!good || clock_os.monotonic_ns(&clock_os) < recovery->retry_ns)
 	{
-		reply->state = ARCHIVE_OBSTACLE;
+		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text),
 						"could not restore --archive-remote: %.460s", recovery->error);
 	}
+}
+
+/* Sets reply->last_index, as described for recover_archived_index(). */
+static bool
+recover_compare(const Catalog *catalog, ArchiveReply *reply)
+{
+	bool good = true, is_reached = false;
+
+	for (uint32_t i = 0; i < catalog->history_count && reply->history_id != 0 && good; i++)
+	{
+		bool is_own = catalog->histories[i].id == reply->history_id, has_backup = false;
+		ArchivedFiles listed = {.count = 0};
+		uint64_t last = is_own ? 0 : UINT64_MAX;
+
+		is_reached |= is_own;
+		good = !is_reached || archived_list(catalog->rclone, catalog->histories[i].name, &listed);
+		for (uint32_t k = 0; k < listed.count; k++)
+		{
+			has_backup |= listed.files[k].is_backup;
+			last = Max(last, listed.files[k].last_index);
+		}
+		if (has_backup)
+			reply->last_index = last;
+		free(listed.files);
+	}
+	return good;
 }
 
 void
@@ -382,11 +408,12 @@ recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 		recovery = mmap(NULL, sizeof(*recovery), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 						-1, 0);
 	Check(recovery != MAP_FAILED);
-	if (catalog_read(&catalog, &rclone, config.initial_cluster_token))
+	if (catalog_read(&catalog, &rclone, config.initial_cluster_token) &&
+		recover_compare(&catalog, reply))
 		recover_classify(&catalog, reply);
 	else
 	{
-		reply->state = ARCHIVE_OBSTACLE;
+		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text),
 						"cannot read --archive-remote, whose bucket or directory must exist (%s)",
 						rclone.message);
@@ -394,4 +421,36 @@ recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 	if (reply->state == ARCHIVE_RESTORABLE)
 		recover_step(recovery, &catalog, request, reply);
 	catalog_free(&catalog);
+}
+
+uint64_t
+recover_archived_index(uint64_t history_id)
+{
+	ArchiveReply reply = {.history_id = history_id};
+	pid_t parent = getpid(), pid;
+	int ends[2];
+
+	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
+		return 0;
+	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
+		log_stop("could not fork", LOG_TEXT("kind", "restore"), LOG_ERRNO(errno));
+	if (pid == 0)
+	{
+		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
+			_exit(1);
+		(void) signal(SIGALRM, SIG_DFL);
+		alarm(COMPARE_LIMIT_S);
+		if (*config.archive_remote != '\0')
+			recover_handle(&(ArchiveRequest){.kind = ARCHIVE_LOOK}, &reply);
+		archive_dir_look(&reply);
+		_exit(write(ends[1], &reply, sizeof(reply)) != sizeof(reply));
+	}
+	close(ends[1]);
+	while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+	if (read(ends[0], &reply, sizeof(reply)) != sizeof(reply) || reply.state == ARCHIVE_FAULTY)
+		log_warn("could not check whether the archive has later writes than this member",
+				 LOG_TEXT("error", reply.text[0] != '\0' ? reply.text : "timed out"));
+	close(ends[0]);
+	return reply.last_index;
 }

@@ -124,7 +124,7 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 		waiting_channel_close(false, false);
 		confine(CONFINE_PEER_OUTGOING);
 		_exit(probe_any(urls, member->url_count, NULL, PROBE_TIMEOUT_MS, &result->response,
-						result->error) != RUSD_OK);
+						result->error) != PROBE_ANSWERED);
 	}
 	if (pid < 0)
 		(void) snprintf(error, PEER_ERROR_SIZE, "could not fork: %s", strerror(errno));

@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/format/part.h"
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
@@ -21,7 +22,6 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/archivehelper.h"
-#include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/waiting.h"
 #include "storage/pagecache/checkpoint.h"
 
@@ -44,7 +44,7 @@ archive_helper_main(int socket, ArchiveHandler *handler, pid_t parent)
 	process_title("restore");
 	while (recv(socket, request, sizeof(*request), 0) == sizeof(*request))
 	{
-		ArchiveReply reply = {.state = ARCHIVE_OBSTACLE};
+		ArchiveReply reply = {.state = ARCHIVE_FAULTY, .history_id = request->history_id};
 
 		request->members[sizeof(request->members) - 1] = '\0';
 		handler(request, &reply);
@@ -71,16 +71,17 @@ archive_helper_start(ArchiveHandler *handler)
 	if (pid == 0)
 		archive_helper_main(ends[1], handler, parent);
 	helper_socket = ends[0];
-	helper_reply = (ArchiveReply){ARCHIVE_OBSTACLE, "has not read --archive-remote yet"};
+	helper_reply.state = ARCHIVE_UNREAD;
 }
 
 static void
-archive_helper_ask(ArchiveRequestKind kind, const char *members)
+archive_helper_ask(ArchiveRequestKind kind, const char *members, uint64_t history_id)
 {
 	ArchiveRequest *request = LARGE_STATIC(ArchiveRequest);
 
 	Assert(!helper_is_busy);
 	request->kind = kind;
+	request->history_id = history_id;
 	(void) snprintf(request->members, sizeof(request->members), "%s", members);
 	if (send(helper_socket, request, sizeof(*request), MSG_NOSIGNAL) != sizeof(*request))
 		log_stop("the restore process has exited");
@@ -103,36 +104,73 @@ archive_helper_receive(int flags)
 	helper_look_ns = clock_os.monotonic_ns(&clock_os) + LOOK_AGAIN_NS;
 }
 
-static void
-archive_helper_describe(char sign[CANDIDATE_REASON_BYTES])
+typedef struct ArchiveNames
 {
-	if (helper_reply.state != ARCHIVE_EMPTY)
-		(void) snprintf(sign, CANDIDATE_REASON_BYTES,
-						"this member has no data, and %s" SIGN_OVERRIDE_ADVICE, helper_reply.text);
+	char owner[32]; /* the marker of the wanted history (archiver/owner.c) */
+	bool needs_all;
+	bool has_owner;
+	bool has_backup;
+	uint64_t last_index;
+} ArchiveNames;
+
+static bool
+archive_note_name(void *arg, int directory, const char *name)
+{
+	ArchiveNames *names = arg;
+	uint64_t first, last;
+	bool is_backup = backup_parse(name, &last);
+
+	(void) directory;
+	names->has_owner |= strcmp(name, names->owner) == 0;
+	names->has_backup |= is_backup;
+	if (is_backup || part_parse(name, &first, &last))
+		names->last_index = Max(names->last_index, last);
+	return names->needs_all || names->last_index == 0;
 }
 
 void
-archive_helper_look(char sign[CANDIDATE_REASON_BYTES])
+archive_dir_look(ArchiveReply *reply)
 {
-	if (helper_socket < 0)
-		return;
-	archive_helper_ask(ARCHIVE_LOOK, "");
-	archive_helper_receive(0);
-	archive_helper_describe(sign);
+	ArchiveNames names = {.needs_all = reply->history_id != 0};
+
+	(void) snprintf(names.owner, sizeof(names.owner), "history-%016" PRIx64, reply->history_id);
+	if (*config.archive_dir != '\0' &&
+		!fs_each(AT_FDCWD, config.archive_dir, archive_note_name, &names) &&
+		names.last_index == 0 && errno != ENOENT)
+	{
+		reply->state = ARCHIVE_FAULTY;
+		(void) snprintf(
+			reply->text, sizeof(reply->text),
+			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
+			strerror(errno));
+	}
+	else if (names.has_backup || names.last_index != 0)
+		*reply = (ArchiveReply){ARCHIVE_OCCUPIED, reply->history_id,
+								names.has_owner && names.has_backup ? names.last_index : 0,
+								"--archive-dir has backups or WAL of an earlier cluster, which "
+								"rusdctl snapshot restore --archive can restore"};
 }
 
-bool
-archive_helper_poll(char sign[CANDIDATE_REASON_BYTES])
+void
+archive_helper_look(Candidate *candidate, bool waits)
 {
+	int newest = start_newest(&candidate->facts);
+	uint64_t history_id = newest == START_NO_PEER ? 0 : candidate->peers[newest].history.history_id;
+	bool is_due =
+		helper_reply.state != ARCHIVE_BUILT && clock_os.monotonic_ns(&clock_os) >= helper_look_ns;
+	ArchiveReply reply = {.state = helper_socket < 0 ? ARCHIVE_EMPTY : ARCHIVE_UNREAD,
+						  .history_id = history_id};
+
+	if (helper_socket >= 0 && !helper_is_busy && (is_due || helper_reply.history_id != history_id))
+		archive_helper_ask(ARCHIVE_LOOK, "", history_id);
 	if (helper_is_busy)
-		archive_helper_receive(MSG_DONTWAIT);
-	else if (helper_socket >= 0 && helper_reply.state != ARCHIVE_BUILT &&
-			 clock_os.monotonic_ns(&clock_os) >= helper_look_ns)
-		archive_helper_ask(ARCHIVE_LOOK, "");
-	if (sign[0] != '\0')
-		return false;
-	archive_helper_describe(sign);
-	return helper_reply.state >= ARCHIVE_RESTORABLE;
+		archive_helper_receive(waits ? 0 : MSG_DONTWAIT);
+	if (helper_reply.history_id == history_id)
+		reply = helper_reply;
+	archive_dir_look(&reply);
+	candidate->facts.archive = reply.state;
+	candidate->facts.archived_index = reply.last_index;
+	memcpy(candidate->archive_detail, reply.text, sizeof(reply.text));
 }
 
 bool
@@ -141,11 +179,11 @@ archive_helper_restore(const DeclaredList *list)
 	if (helper_is_busy)
 		return false;
 	if (helper_reply.state == ARCHIVE_RESTORABLE)
-		archive_helper_ask(ARCHIVE_BUILD, list->text);
+		archive_helper_ask(ARCHIVE_BUILD, list->text, 0);
 	else if (helper_reply.state == ARCHIVE_BUILT)
 	{
 		/* Waits, so that this member cannot join a cluster while the files move in. */
-		archive_helper_ask(ARCHIVE_INSTALL, list->text);
+		archive_helper_ask(ARCHIVE_INSTALL, list->text, 0);
 		archive_helper_receive(0);
 	}
 	return archive_helper_has_restored();

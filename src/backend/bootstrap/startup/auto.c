@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -29,6 +30,7 @@
 #include "storage/wal/segment.h"
 
 #define SLEEP_MS 250
+#define NS_PER_MS UINT64_C(1000000)
 
 const DeclaredList *
 auto_initial_list(void)
@@ -125,63 +127,153 @@ prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 	candidate->report.revision = orders->revision;
 	if (orders->is_removed)
 		describe_last_write(candidate);
+}
+
+static void
+gather_settings(Candidate *candidate)
+{
+	candidate->facts.forbids = !config.allow_bootstrap;
+	candidate->facts.restores = config.restore_from_archive;
+	candidate->facts.has_target =
+		*config.restore_to_time != '\0' || config.restore_to_revision != 0;
+	/* With "new" this is the only look, because founders that start meanwhile fill the archive. */
+	archive_helper_look(candidate, candidate->facts.mode == MODE_NEW);
 	candidate_begin(candidate, clock_os.monotonic_ns(&clock_os));
+	signs_load(candidate);
 }
 
+/* `founder` has the ids that follow from the flags with "new", and is NULL with "auto". */
 static void
-probe_next(Candidate *candidate, const char *call_sign)
+probe_next(Candidate *candidate, const NodeBootstrap *founder, uint64_t now_ns)
 {
-	const DeclaredMember *target = &candidate->list->members[candidate->next];
+	bool is_listed = candidate->next < candidate->facts.listed;
+	const DeclaredMember source = {.url_count = 1, .urls = {candidate->peers[candidate->next].url}};
+	const DeclaredMember *target = is_listed ? &candidate->list->members[candidate->next] : &source;
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
-	char error[PEER_ERROR_SIZE];
-	Status status =
-		probe_any(target->urls, target->url_count, NULL, probe_timeout_ms(), report, error);
+	char error[PEER_ERROR_SIZE] = "";
+	Sighting seen = {.outcome = probe_any(target->urls, target->url_count, NULL, probe_timeout_ms(),
+										  report, error),
+					 .report = report,
+					 .error = error};
+	bool runs = seen.outcome == PROBE_ANSWERED && report->state == PROBE_MEMBER;
 
-	candidate_take_report(candidate, status == RUSD_OK ? report : NULL, error);
-	if (status != RUSD_OK && !candidate_is_seed(candidate))
-		candidate->has_obstacle |=
-			!probe_found_no_process(target->urls[target->url_count - 1], error);
-	/* [membership-9] The file may shrink, so that the seed no longer probes that member. */
-	if (candidate->has_seen_data && candidate_is_seed(candidate) && *config.members_file != '\0' &&
-		*call_sign == '\0')
-		sign_remember_list();
+	/* etcd rejects probes, but has a member list. */
+	if (founder != NULL && is_listed && (runs || seen.outcome == PROBE_REJECTED))
+		remote_find_own(target, founder, &seen);
+	/* A leader that calls adds this member itself, under the candidate id. */
+	else if (runs && report->leader_id != 0 && (founder != NULL || now_ns >= candidate->listen_ns))
+		remote_find_own(target, &(NodeBootstrap){.cluster_id = report->cluster_id}, &seen);
+	candidate_take_sighting(candidate, &seen, now_ns);
+}
+
+/* Queued calls come before the next probe, which may block.  Returns true if a leader invites. */
+static bool
+take_calls(Candidate *candidate)
+{
+	static bool is_leader_unnamed;
+	StartFacts *facts = &candidate->facts;
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+	int ms = now_ns < candidate->round_ns
+				 ? (int) Min((candidate->round_ns - now_ns) / NS_PER_MS + 1, SLEEP_MS)
+				 : 0;
+
+	for (WaitingCall call; waiting_sleep(ms, &call); ms = 0)
+	{
+		now_ns = clock_os.monotonic_ns(&clock_os);
+		if (call.request.cluster_id == 0)
+		{
+			facts->has_unnamed_sign &= !is_leader_unnamed;
+			is_leader_unnamed = false;
+			candidate_take_sign(candidate, call.member_urls, SIGN_CALLING, now_ns);
+			continue;
+		}
+		/* A leader's probe has no URL.  It may be from any known peer, or from the next to connect. */
+		if (facts->listed == 1 && facts->peers[0].state == PEER_SELF &&
+			facts->peers[facts->count - 1].sign == SIGN_NONE && !facts->has_unnamed_sign)
+			facts->has_unnamed_sign = is_leader_unnamed = true;
+		if (candidate_take_request(candidate, &call.request, now_ns))
+			return true;
+		if (facts->call == LEADER_CALLS && call.request.removed_id == candidate->report.member_id)
+			candidate->report.member_id = draw_candidate_id();
+	}
+	return false;
 }
 
 static void
-update_signs(Candidate *candidate, const char *call_sign)
+publish_candidate(Candidate *candidate)
 {
-	bool restores;
-
-	(void) snprintf(candidate->sign, sizeof(candidate->sign), "%s", call_sign);
-	sign_in_archive(candidate->sign);
-	candidate->is_ordered = signs_are_overridden();
-	restores = archive_helper_poll(candidate->sign) && !candidate->is_ordered;
-	/* Rounds that have allowed a restore do not count for an empty cluster. */
-	if (restores != ((candidate->report.flags & PROBE_AWAITS_RESTORE) != 0))
-		candidate->empty_rounds = 0;
-	candidate->report.flags =
-		(config.allow_bootstrap ? 0 : PROBE_FORBIDS) | (restores ? PROBE_AWAITS_RESTORE : 0) |
-		(candidate->sign[0] != '\0' && !candidate->is_ordered ? PROBE_SAW_CLUSTER : 0);
+	if (candidate->facts.mode == MODE_AUTO)
+	{
+		candidate->report.flags = start_report_flags(&candidate->facts);
+		waiting_set_awaits_bootstrap(
+			candidate_awaits_bootstrap(candidate, clock_os.monotonic_ns(&clock_os)));
+	}
+	waiting_publish(&candidate->report, candidate->reason);
 }
 
-/* [membership-1] An id of "member add" is free until its member has started, as with "existing". */
-static CandidateAction
-adopt_added_member(Candidate *candidate, NodeBootstrap *join)
+/* Gathers facts and decides, until this member may join or bootstrap, or has restored the archive. */
+static void
+await_decision(Candidate *candidate, const NodeBootstrap *founder)
 {
-	Status status = remote_find_own(&candidate->list->members[candidate->led], join);
+	while (!take_calls(candidate))
+	{
+		uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+		StartAction action = START_WAIT;
 
-	if (status == RUSD_OK && !member_id_is_candidate(join->member_id) &&
-		join->cluster_id == candidate->running[candidate->led].cluster_id)
-		return CANDIDATE_JOIN;
-	if (status == RUSD_MEMBER_EXISTS)
-		(void) snprintf(
-			candidate->reason, sizeof(candidate->reason),
-			"this member has no data, but the cluster has it as member %" PRIx64 ", and "
-			"the leader has not offered to replace it: check that the volume is mounted; "
-			"if it is lost, and this member is not declared or an upgrade is not "
-			"finalized, run rusdctl member remove %" PRIx64 ", then add it again",
-			join->member_id, join->member_id);
-	return CANDIDATE_WAIT;
+		signs_store(candidate);
+		if (candidate_must_probe(candidate, now_ns))
+			probe_next(candidate, founder, now_ns);
+		else if (now_ns >= candidate->round_ns)
+		{
+			candidate->facts.is_ordered = order_is_fresh(my_fs, BOOTSTRAP_FILE);
+			if (founder == NULL)
+				archive_helper_look(candidate, false);
+			action = candidate_step(candidate, now_ns);
+		}
+		/* [start-8] The rounds continue during a restore, and must still agree at its end. */
+		if (action == START_BOOTSTRAP || action == START_JOIN ||
+			(action == START_RESTORE && archive_helper_restore(candidate->list)))
+			break;
+		if (action == START_REFUSE && founder != NULL)
+		{
+			log_error("failed to bootstrap", LOG_TEXT("error", candidate->reason));
+			_exit(EXIT_STOP);
+		}
+		if (force_is_requested(my_fs))
+			force_settle(my_fs, false, "this member was removed from its cluster");
+		publish_candidate(candidate);
+	}
+	waiting_end();
+}
+
+void
+founder_wait(const InitialCluster *cluster, const NodeBootstrap *start)
+{
+	Candidate *candidate = LARGE_STATIC(Candidate);
+	DeclaredList *list = LARGE_STATIC(DeclaredList);
+
+	/* After discovery, names need not be unique. */
+	for (const InitialMember *from = cluster->members; list->count < cluster->count; from++)
+	{
+		DeclaredMember *to = &list->members[list->count++];
+
+		to->name = from == cluster->own ? config.name : from->urls[0].text;
+		for (int i = 0; i < from->url_count; i++)
+			to->urls[to->url_count++] = from->urls[i].text;
+	}
+	candidate->list = list;
+	candidate->facts.mode = MODE_NEW;
+	candidate->founded_id = start->cluster_id;
+	probe_report_init(&candidate->report, PROBE_EMPTY);
+	gather_settings(candidate);
+	/* A standalone node was never configured for other members, and need not wait for their calls. */
+	if (cluster->count > 1 || config_is_set("initial-cluster"))
+	{
+		candidate->round_ns = candidate->listen_ns;
+		publish_candidate(candidate);
+		(void) kill(getppid(), SIGURG);
+	}
+	await_decision(candidate, start);
 }
 
 /*
@@ -206,57 +298,26 @@ bool
 auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join)
 {
 	Candidate *candidate = LARGE_STATIC(Candidate);
-	CandidateAction action = CANDIDATE_PROBE;
-	char call_sign[CANDIDATE_REASON_BYTES] = "";
-	ProbeRequest joined = {0};
+	ProbeRequest joined;
 
 	prepare_candidate(candidate, orders);
-	sign_in_marker(call_sign);
-	update_signs(candidate, call_sign);
-	waiting_publish(&candidate->report, candidate->reason);
-	if (candidate_is_seed(candidate))
+	gather_settings(candidate);
+	publish_candidate(candidate);
+	if (candidate->facts.is_seed)
 		check_seed();
-	while (action != CANDIDATE_JOIN && action != CANDIDATE_BOOTSTRAP)
-	{
-		WaitingCall call = {0};
-		uint64_t now_ns;
-
-		/* Queued calls come before the next probe, which may block in the resolver. */
-		for (int ms = action == CANDIDATE_WAIT ? SLEEP_MS : 0;
-			 call.request.cluster_id == 0 && waiting_sleep(ms, &call); ms = 0)
-		{
-			sign_in_call(&call, call_sign);
-			candidate->has_seen_data |= call.member_urls[0] != '\0';
-		}
-		now_ns = clock_os.monotonic_ns(&clock_os);
-		update_signs(candidate, call_sign);
-		*join = (NodeBootstrap){.cluster_id = call.request.cluster_id,
-								.member_id = call.request.member_id};
-		action = call.request.cluster_id != 0
-					 ? candidate_take_request(candidate, &call.request, now_ns)
-					 : candidate_step(candidate, now_ns);
-		if (action == CANDIDATE_PROBE)
-			probe_next(candidate, call_sign);
-		joined = call.request;
-		if (action == CANDIDATE_ASK)
-			joined.history_id = candidate->running[candidate->led].history_id;
-		if (action == CANDIDATE_ASK)
-			action = adopt_added_member(candidate, join);
-		/* [start-8] The rounds continue during a restore, and must still agree at its end. */
-		if (action == CANDIDATE_BOOTSTRAP &&
-			(candidate->report.flags & PROBE_AWAITS_RESTORE) != 0 &&
-			!archive_helper_restore(candidate->list))
-			action = CANDIDATE_WAIT;
-		if (action == CANDIDATE_REDRAW)
-			candidate->report.member_id = draw_candidate_id();
-		if (force_is_requested(my_fs))
-			force_settle(my_fs, false, "this member was removed from its cluster");
-		waiting_set_awaits_bootstrap(candidate_awaits_bootstrap(candidate, now_ns));
-		waiting_publish(&candidate->report, candidate->reason);
-	}
-	waiting_end();
-	if (action == CANDIDATE_BOOTSTRAP)
+	await_decision(candidate, NULL);
+	if (candidate->decision.action != START_JOIN)
 		return true;
+	joined = candidate->callers[0].request;
+	if (candidate->decision.reason == REASON_ADDED)
+	{
+		const CandidatePeer *peer = &candidate->peers[candidate->decision.peer];
+
+		joined = (ProbeRequest){.cluster_id = peer->history.cluster_id,
+								.history_id = peer->history.history_id,
+								.member_id = peer->own_id};
+	}
+	*join = (NodeBootstrap){.cluster_id = joined.cluster_id, .member_id = joined.member_id};
 	log_info("joining a cluster", LOG_ID("cluster-id", join->cluster_id),
 			 LOG_ID("local-member-id", join->member_id));
 	if (orders->is_removed)

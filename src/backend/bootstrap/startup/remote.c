@@ -66,7 +66,7 @@ waits_for_takeover(const ConfigUrl *url, int timeout_ms)
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ERROR_SIZE];
 
-	return probe_send(url, NULL, timeout_ms, report, error) == RUSD_OK &&
+	return probe_send(url, NULL, timeout_ms, report, error) == PROBE_ANSWERED &&
 		   report->state == PROBE_ETCD;
 }
 
@@ -209,11 +209,13 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 
 	for (int i = 0; i < count && status == RUSD_IO; i++)
 	{
+		ProbeOutcome outcome;
 		const PeerHttpRequest question = {.path = "/members",
 										  .headers = "",
 										  .body = "",
 										  .take = take_members,
 										  .taker = cluster,
+										  .outcome = &outcome,
 										  .connect_limit_ms = probe_timeout_ms()};
 
 		if (!config_allows_peer_url(&urls[i]))
@@ -223,8 +225,7 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 		 * up, and then for timeout_ms at most.  `context` is for an https URL, and otherwise NULL.
 		 */
 		status = peer_http_get(&urls[i], context, &question, timeout_ms, error);
-		if (status == RUSD_IO && strstr(error, WAITING_PEER_TEXT) != NULL &&
-			waits_for_takeover(&urls[i], ASK_MS))
+		if (status == RUSD_IO && outcome == PROBE_REJECTED && waits_for_takeover(&urls[i], ASK_MS))
 			status = remote_has_etcd_data(error);
 		if (status != RUSD_OK)
 			log_info("could not fetch the member list from a peer", LOG_TEXT("url", urls[i].text),
@@ -281,8 +282,8 @@ remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
 	return RUSD_INVALID;
 }
 
-Status
-remote_find_own(const DeclaredMember *peer, NodeBootstrap *found)
+void
+remote_find_own(const DeclaredMember *peer, const NodeBootstrap *wanted, Sighting *seen)
 {
 	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
 	ConfigUrl own[CONFIG_URLS_MAX], url;
@@ -290,78 +291,24 @@ remote_find_own(const DeclaredMember *peer, NodeBootstrap *found)
 	char error[REMOTE_ERROR_SIZE];
 	Status status = RUSD_IO;
 
-	for (uint32_t i = 0; i < peer->url_count && status != RUSD_OK; i++)
+	for (uint32_t i = 0; i < peer->url_count && status == RUSD_IO; i++)
 		if (config_urls(peer->urls[i], &url, 1) == 1)
 			status = join_ask_member(&url, 1, probe_timeout_ms(), cluster, error);
-	for (uint32_t i = 0; status == RUSD_OK && i < cluster->count; i++)
+	if (status == RUSD_INVALID)
+		seen->standing = STANDING_ETCD;
+	if (status != RUSD_OK || cluster->cluster_id != wanted->cluster_id)
+		return;
+	seen->standing = STANDING_ABSENT;
+	for (const RemoteMember *member = cluster->members; member < cluster->members + cluster->count;
+		 member++)
 	{
-		const RemoteMember *member = &cluster->members[i];
+		bool is_own = member->id == wanted->member_id;
 
-		for (int k = 0; k < own_count; k++)
-		{
-			if (!url_is_among(&own[k], member->urls, member->url_count))
-				continue;
-			*found = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = member->id};
-			return member->name[0] == '\0' ? RUSD_OK : RUSD_MEMBER_EXISTS;
-		}
-	}
-	return status == RUSD_OK ? RUSD_NOT_FOUND : status;
-}
-
-/* Returns the entry of this member in the list of a founder, or NULL. */
-static const RemoteMember *
-find_founder(const RemoteCluster *cluster, const NodeBootstrap *start)
-{
-	for (uint32_t i = 0; cluster->cluster_id == start->cluster_id && i < cluster->count; i++)
-		if (cluster->members[i].id == start->member_id)
-			return &cluster->members[i];
-	return NULL;
-}
-
-/*
- * Asks the other founders whether this member has run in the cluster before (BOOT-21).  If it has,
- * returns RUSD_INVALID, because this member must not vote again, and writes to `error` what the
- * user can do.  Returns RUSD_OK if no founder says so, perhaps because none has answered.
- */
-Status
-remote_ask_founders(const InitialCluster *initial, const NodeBootstrap *start, Founders *founders,
-					char error[REMOTE_ERROR_SIZE])
-{
-	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
-	ProbeReport *report = LARGE_STATIC(ProbeReport);
-
-	for (const InitialMember *peer = initial->members; peer < initial->members + initial->count;
-		 peer++)
-	{
-		const RemoteMember *own;
-		bool has_list;
-		Status status;
-
-		if (peer == initial->own)
+		for (int k = 0; k < own_count && wanted->member_id == 0; k++)
+			is_own |= url_is_among(&own[k], member->urls, member->url_count);
+		if (!is_own)
 			continue;
-		status = join_ask_member(peer->urls, peer->url_count, probe_timeout_ms(), cluster, error);
-		has_list = status == RUSD_OK;
-		own = has_list ? find_founder(cluster, start) : NULL;
-		if (status == RUSD_INVALID || (own != NULL && check_not_started(own, error) != RUSD_OK))
-			return RUSD_INVALID;
-		/* A second timeout would only delay the start. */
-		if (has_list || strstr(error, "timed out") == NULL)
-			status = RUSD_AGAIN;
-		for (int i = 0; i < peer->url_count && status == RUSD_AGAIN; i++)
-			if (probe_send(&peer->urls[i], NULL, probe_timeout_ms(), report, error) == RUSD_OK)
-				status = RUSD_OK;
-		if (status != RUSD_OK && strcmp(error, PEER_ERROR_TIMED_OUT) == 0)
-			founders->stalled = peer;
-		if (status != RUSD_OK)
-			continue;
-		if (report->state == PROBE_ETCD)
-			return remote_has_etcd_data(error);
-		/* A founder that was still starting had no list, and may have a leader by now. */
-		if (report->state == PROBE_MEMBER && report->cluster_id == start->cluster_id &&
-			(report->flags & PROBE_RESTORED) == 0 && (own != NULL || !has_list))
-			founders->is_running |= report->last_term > BOOTSTRAP_TERM;
-		else
-			sign_in_report(peer->urls[0].text, report, founders->sign);
+		seen->own_id = member->id;
+		seen->standing = member->name[0] == '\0' ? STANDING_UNSTARTED : STANDING_STARTED;
 	}
-	return RUSD_OK;
 }

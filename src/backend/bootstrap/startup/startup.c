@@ -29,9 +29,7 @@
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/remote.h"
-#include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/startup.h"
-#include "bootstrap/startup/waiting.h"
 #include "bootstrap/startup/walrepair.h"
 #include "etcdformat/ids/ids.h"
 #include "network/sandbox/confine.h"
@@ -136,107 +134,11 @@ tell_asking(Shm *shm, uint32_t asks)
 	(void) kill(getppid(), SIGURG);
 }
 
-/* Answers probes for a while.  Returns a bit for each listed member that calls and has data. */
-static uint64_t
-listen_for_members(const InitialCluster *cluster, const char *reason,
-				   char sign[CANDIDATE_REASON_BYTES])
-{
-	ProbeReport *own = LARGE_STATIC(ProbeReport);
-	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + probe_call_interval_ns();
-	uint64_t callers = 0;
-	WaitingCall call;
-
-	probe_report_init(own, PROBE_EMPTY);
-	waiting_publish(own, reason);
-	(void) kill(getppid(), SIGURG);
-	for (uint64_t now; (now = clock_os.monotonic_ns(&clock_os)) < end_ns;)
-	{
-		ConfigUrl urls[CONFIG_URLS_MAX];
-		int count;
-
-		if (!waiting_sleep((int) ((end_ns - now) / NS_PER_MS) + 1, &call))
-			continue;
-		sign_in_call(&call, sign);
-		count = config_urls(call.member_urls, urls, CONFIG_URLS_MAX);
-		for (uint32_t i = 0; i < cluster->count; i++)
-			if (url_is_among(&cluster->members[i].urls[0], urls, count))
-				callers |= UINT64_C(1) << i;
-	}
-	return callers;
-}
-
-/* Asks the other founders until it is clear whether the cluster has run without this member. */
-static Status
-hear_founders(const InitialCluster *cluster, const NodeBootstrap *start, Founders *founders,
-			  char sign[CANDIDATE_REASON_BYTES], char error[REMOTE_ERROR_SIZE])
-{
-	char reason[CANDIDATE_REASON_BYTES] = "listening for members of an earlier cluster";
-	uint64_t callers = 0;
-
-	for (;;)
-	{
-		Status status;
-
-		/* A standalone node was never configured for other members, and need not wait for them. */
-		if (cluster->count > 1 || config_is_set("initial-cluster"))
-			callers |= listen_for_members(cluster, reason, sign);
-		*founders = (Founders){.is_running = false};
-		status = remote_ask_founders(cluster, start, founders, error);
-		/* The callers refuse a member that has run before, and the rest cannot form a quorum. */
-		founders->is_running |= 2 * (uint32_t) __builtin_popcountll(callers) >= cluster->count;
-		if (status != RUSD_OK || founders->sign[0] != '\0' || callers != 0)
-			sign_remember();
-		if (status != RUSD_OK || founders->is_running || founders->sign[0] != '\0' ||
-			(callers == 0 && founders->stalled == NULL) || signs_are_overridden())
-			return status;
-		(void) snprintf(
-			reason, sizeof(reason),
-			"the member at %s %s, but does not respond: wait for it, or make it "
-			"reachable" SIGN_OVERRIDE_ADVICE,
-			(callers != 0 ? &cluster->members[__builtin_ctzll(callers)] : founders->stalled)
-				->urls[0]
-				.text,
-			callers != 0 ? "has data and connects to this member"
-						 : "accepts connections and may have data");
-	}
-}
-
-/* [membership-9] Returns RUSD_INVALID and fills `error` if this founder must not bootstrap. */
-static Status
-check_founder(Shm *shm, const InitialCluster *cluster, const NodeBootstrap *start,
-			  char error[CANDIDATE_REASON_BYTES])
-{
-	char sign[CANDIDATE_REASON_BYTES] = "";
-	Founders founders;
-	Status status;
-
-	sign_in_marker(sign);
-	/* Before asking, because founders that start meanwhile fill the archive. */
-	sign_in_archive(sign);
-	archive_helper_look(sign);
-	tell_asking(shm, 1);
-	status = hear_founders(cluster, start, &founders, sign, error);
-	waiting_end();
-	tell_asking(shm, 0);
-	if (status != RUSD_OK || (founders.is_running && founders.sign[0] == '\0'))
-		return status;
-	if (founders.sign[0] != '\0')
-		memcpy(sign, founders.sign, sizeof(sign));
-	if (config.allow_bootstrap && (sign[0] == '\0' || signs_are_overridden()))
-		return RUSD_OK;
-	if (sign[0] == '\0' || signs_are_overridden())
-		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%s", BOOTSTRAP_FORBIDDEN);
-	else
-		(void) snprintf(error, CANDIDATE_REASON_BYTES, "%.640s on each member that refuses", sign);
-	return RUSD_INVALID;
-}
-
 /* Founds a cluster of the members in --initial-cluster (BOOT-21). */
 static Status
 found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t message_size)
 {
 	NodeBootstrap start;
-	char error[CANDIDATE_REASON_BYTES] = "";
 	uint32_t version = 0;
 	uint64_t index;
 	Status status;
@@ -258,14 +160,12 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 		auto_seed_entries(auto_initial_list(), start.member_id, entries);
 		start.entries = entries;
 		start.entry_count = lengthof(entries);
-		status = RUSD_OK;
 	}
 	else
-		status = check_founder(shm, cluster, &start, error);
-	if (status != RUSD_OK)
 	{
-		log_error("failed to bootstrap", LOG_TEXT("error", error));
-		_exit(EXIT_STOP);
+		tell_asking(shm, 1);
+		founder_wait(cluster, &start);
+		tell_asking(shm, 0);
 	}
 	log_info("starting a new cluster", LOG_ID("cluster-id", start.cluster_id),
 			 LOG_ID("local-member-id", start.member_id),

@@ -1,23 +1,24 @@
 /*
  * candidate.c
- *	  Decides whether an empty or removed member waits, joins a cluster or bootstraps one.
+ *	  Gathers the facts about the peers of an empty or removed member.
  *
- * Every such member probes the others in rounds, to tell the operator why it waits.  Only the seed
- * bootstraps.  Two rounds with the same candidate ids are a double collect, as in atomic
- * snapshots: all members were empty at one instant between the rounds.  The rounds also show
- * whether two histories run at the listed addresses, in which case this member joins neither.
+ * It probes the listed members and the sources of signs in rounds.  Two rounds with the same candidate
+ * ids are a double collect, as in atomic snapshots: all were empty at one instant between the rounds.
  *
  * src/backend/replication/membership/candidate.c
  */
 #include "rusd.h"
 
 #include "base/port/fault.h"
-#include "base/utils/advice.h"
+#include "etcdformat/ids/ids.h"
 #include "replication/membership/candidate.h"
+#include "storage/wal/recovery.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 #define SEED_ROUND_NS (SECOND_NS / 4)
 #define OTHER_ROUND_NS (2 * SECOND_NS)
+/* With "new", a stalled member that has never shown data delays a majority for this long. */
+#define STALLED_NS (30 * SECOND_NS)
 
 /* A leader repeats its probe well within this time, even if other members are slow to respond. */
 static uint64_t
@@ -26,185 +27,225 @@ leader_silence_ns(void)
 	return 5 * (uint64_t) probe_timeout_ms() * (SECOND_NS / 1000);
 }
 
-bool
-candidate_is_seed(const Candidate *c)
+static const char *
+candidate_peer_name(const Candidate *c, int peer)
 {
-	return c->report.state == PROBE_EMPTY && strcmp(c->list->members[0].name, c->report.name) == 0;
+	if (peer == START_NO_PEER)
+		return "a member at an unknown URL";
+	return peer < c->facts.listed ? c->list->members[peer].name : c->peers[peer].url;
+}
+
+/* [membership-8] Returns the name of a member in reach that lacks the leader's history, or NULL. */
+static const char *
+find_rival(const Candidate *c, uint64_t now_ns)
+{
+	ProbeHistory history = {0};
+
+	for (int i = 0; i < c->facts.listed; i++)
+		if (c->facts.peers[i].state >= PEER_LED)
+			history = c->peers[i].history;
+	if (c->facts.call != LEADER_SILENT)
+		history = PROBE_HISTORY(&c->callers[0].request);
+	for (int i = 0; i < c->facts.listed; i++)
+		if (probe_histories_differ(c->peers[i].history, history))
+			return candidate_peer_name(c, i);
+	if (now_ns < c->callers[1].until_ns &&
+		probe_histories_differ(PROBE_HISTORY(&c->callers[1].request), history))
+		return "a leader that has contacted this member";
+	return NULL;
+}
+
+static StartAction
+candidate_decide(Candidate *c, uint64_t now_ns)
+{
+	const ProbeRequest *leader = &c->callers[0].request;
+	const char *rival = find_rival(c, now_ns);
+	char detail[sizeof(c->archive_detail)];
+
+	c->facts.has_rival = rival != NULL;
+	c->decision = start_decide(&c->facts);
+	if (c->decision.reason == REASON_OTHER_HISTORY)
+		(void) snprintf(detail, sizeof(detail),
+						"this member (revision %" PRIu64
+						"%s) may have the only copy of writes that the cluster (revision %" PRIu64
+						") lacks",
+						c->report.revision, c->last_write, leader->revision);
+	else if (rival != NULL && c->decision.reason == REASON_TWO_HISTORIES)
+		(void) snprintf(detail, sizeof(detail), "%s does not share the history of the leader",
+						rival);
+	else if (c->facts.call != LEADER_SILENT)
+		(void) snprintf(detail, sizeof(detail), "%" PRIx64, leader->cluster_id);
+	else
+		(void) snprintf(detail, sizeof(detail), "%s",
+						c->decision.peer != START_NO_PEER ? c->peers[c->decision.peer].detail
+														  : c->archive_detail);
+	start_explain(c->decision.reason, candidate_peer_name(c, c->decision.peer),
+				  c->facts.mode == MODE_NEW ? "each member that refuses" : c->list->members[0].name,
+				  detail, c->reason);
+	return c->decision.action;
 }
 
 void
 candidate_begin(Candidate *c, uint64_t now_ns)
 {
-	/* The list may be left over from before the cluster grew: the other members get time to call. */
-	c->bootstrap_ns = now_ns + probe_call_interval_ns();
-	(void) snprintf(c->reason, sizeof(c->reason), "looking for the members of --initial-cluster");
-}
+	StartFacts *f = &c->facts;
 
-/* ---- two histories ---- */
-
-/* [membership-8] Returns true and sets the reason if a history other than this one is in reach. */
-static bool
-has_rival(Candidate *c, ProbeHistory history, uint64_t now_ns)
-{
-	const char *rival = NULL;
-
-	for (size_t i = 0; i < lengthof(c->callers); i++)
-		if (now_ns < c->callers[i].until_ns &&
-			probe_histories_differ(c->callers[i].history, history))
-			rival = "a leader that has contacted this member";
-	for (uint32_t i = 0; i < c->list->count; i++)
-		if (probe_histories_differ(c->running[i], history))
-			rival = c->list->members[i].name;
-	if (rival != NULL)
-		(void) snprintf(
-			c->reason, sizeof(c->reason),
-			"two clusters with different histories are reachable, and this member joins neither: "
-			"%s does not share the history of the leader of cluster %" PRIx64
-			"; compare the members with rusdctl endpoint status, and stop the members of the "
-			"unwanted cluster",
-			rival, history.cluster_id);
-	return rival != NULL;
-}
-
-static void
-note_caller(Candidate *c, ProbeHistory history, uint64_t now_ns)
-{
-	if (probe_histories_differ(c->callers[0].history, history))
-		c->callers[1] = c->callers[0];
-	c->callers[0] = (Caller){history, now_ns + leader_silence_ns()};
+	f->count = f->listed = (int) c->list->count;
+	for (int i = 0; i < f->listed; i++)
+	{
+		(void) snprintf(c->peers[i].url, sizeof(c->peers[i].url), "%s",
+						c->list->members[i].urls[0]);
+		if (strncmp(c->list->members[i].name, c->report.name, PROBE_NAME_BYTES - 1) == 0)
+			f->peers[i].state = PEER_SELF;
+	}
+	f->is_removed = c->report.state != PROBE_EMPTY;
+	f->is_seed = !f->is_removed && f->peers[0].state == PEER_SELF;
+	c->begun_ns = now_ns;
+	/* The list may be left over from before the cluster grew. */
+	c->listen_ns = now_ns + probe_call_interval_ns();
+	(void) candidate_decide(c, now_ns);
 }
 
 /* ---- rounds ---- */
 
-static Sighting
-classify_report(const Candidate *c, const ProbeReport *report, const char **text)
+static PeerState
+classify_empty(const Candidate *c, const ProbeReport *report)
 {
-	*text = "responds with another --name or --initial-cluster-token: compare the flags of both "
-			"members";
-	if (report->state == PROBE_MEMBER && report->leader_id != 0 && report->token != c->report.token)
-		return SIGHTING_DATA;
-	if (report->state == PROBE_MEMBER && report->leader_id != 0)
-	{
-		*text = "belongs to a running cluster, whose leader has not contacted this member: check "
-				"that it is declared (rusdctl member declare) and reachable";
-		return SIGHTING_LEADER;
-	}
-	if (report->state == PROBE_MEMBER)
-	{
-		*text =
-			"has data but no leader: start the other members; if member add has just added "
-			"this one, start it with --initial-cluster-state=existing; if a majority is lost for "
-			"good, run rusdctl force-new-cluster on a survivor";
-		return SIGHTING_DATA;
-	}
-	if (report->state == PROBE_ETCD)
-	{
-		*text = "has etcd's data, but this one is empty: check --data-dir, or remove this member "
-				"in etcd first";
-		return c->sighting == SIGHTING_DATA ? SIGHTING_MISMATCH : SIGHTING_DATA;
-	}
-	if (report->state != PROBE_EMPTY && !FAULT(auto_removed_is_empty))
-	{
-		*text = "has data from an earlier cluster: start that cluster, restore a backup, or run "
-				"rusdctl set-aside on that member";
-		return c->sighting == SIGHTING_DATA ? SIGHTING_MISMATCH : SIGHTING_DATA;
-	}
+	bool forbids = (report->flags & PROBE_FORBIDS) != 0;
+	PeerState plain = (report->flags & PROBE_SAW_CLUSTER) != 0 ? PEER_HAS_SIGN : PEER_EMPTY;
+
+	/* A source may have advertised a URL that leads to this member, such as localhost. */
+	if (c->next >= c->facts.listed && report->member_id == c->report.member_id &&
+		strcmp(report->name, c->report.name) == 0)
+		return PEER_UNREACHABLE;
+	if (c->facts.mode == MODE_NEW)
+		return plain;
 	if (report->token != c->report.token ||
-		strcmp(report->name, c->list->members[c->next].name) != 0)
-		return SIGHTING_MISMATCH;
-	*text = "runs with --initial-cluster-state=new: use auto on all members";
+		strcmp(report->name, candidate_peer_name(c, c->next)) != 0)
+		return PEER_MISMATCH;
 	if (report->member_id == 0)
-		return SIGHTING_MISMATCH;
-	/* A restored cluster is not an empty one, so neither the archive nor that flag is in its way. */
-	if ((report->flags & c->report.flags & PROBE_AWAITS_RESTORE) != 0)
-		return SIGHTING_EMPTY;
-	*text = "has --allow-bootstrap=false: restore a backup, or remove the flag to start an empty "
-			"cluster";
-	if ((report->flags & PROBE_FORBIDS) != 0)
-		return SIGHTING_SIGN;
-	*text = "has seen a sign of an earlier cluster: its server log says which, and what to do";
-	if ((report->flags & PROBE_SAW_CLUSTER) != 0 && !c->is_ordered)
-		return SIGHTING_SIGN;
-	return SIGHTING_EMPTY;
+		return PEER_NOT_AUTO;
+	if ((report->flags & PROBE_UNDECIDED) != 0)
+		return PEER_UNDECIDED;
+	if ((report->flags & PROBE_AWAITS_RESTORE) != 0)
+		return forbids ? PEER_NEEDS_RESTORE : PEER_AWAITS_RESTORE;
+	return forbids ? PEER_FORBIDS : plain;
+}
+
+static PeerState
+classify_running(const Candidate *c, const ProbeReport *report, const Sighting *seen)
+{
+	bool is_restored = (report->flags & PROBE_RESTORED) != 0;
+
+	if (c->facts.mode == MODE_NEW || c->next >= c->facts.listed)
+	{
+		/* A member that has bootstrapped, but has never had a leader, has no data yet. */
+		if (!is_restored && report->last_term <= BOOTSTRAP_TERM)
+			return PEER_EMPTY;
+		if (!is_restored && report->cluster_id == c->founded_id &&
+			seen->standing != STANDING_ABSENT)
+			return PEER_EXPECTS;
+		return report->token != c->report.token ? PEER_FOREIGN : PEER_SURVIVOR;
+	}
+	/* A member reports no history until it has applied the entry that added it. */
+	if (report->leader_id == 0)
+		return report->history_id == 0 &&
+					   (report->revision <= 1 || term_is_tagged(report->last_term)) &&
+					   member_id_is_candidate(report->member_id)
+				   ? PEER_HALF_JOINED
+				   : PEER_SURVIVOR;
+	if (report->token != c->report.token)
+		return PEER_FOREIGN;
+	if (probe_histories_differ(PROBE_HISTORY(&c->report), PROBE_HISTORY(report)))
+		return PEER_LED;
+	/* [membership-1] An id of "member add" is free until its member has started. */
+	if (seen->standing == STANDING_UNSTARTED && !member_id_is_candidate(seen->own_id))
+		return PEER_EXPECTS;
+	return seen->standing == STANDING_STARTED ? PEER_KNOWS : PEER_LED;
+}
+
+static PeerState
+classify_sighting(const Candidate *c, const Sighting *seen)
+{
+	if (seen->standing == STANDING_ETCD)
+		return PEER_ETCD;
+	if (seen->standing == STANDING_STARTED && c->facts.mode == MODE_NEW)
+		return PEER_KNOWS;
+	if (seen->outcome != PROBE_ANSWERED)
+		return (PeerState) seen->outcome;
+	if (seen->report->state == PROBE_EMPTY)
+		return classify_empty(c, seen->report);
+	if (seen->report->state == PROBE_MEMBER)
+		return classify_running(c, seen->report, seen);
+	return seen->report->state == PROBE_ETCD ? PEER_ETCD : PEER_REMOVED;
 }
 
 void
-candidate_take_report(Candidate *c, const ProbeReport *report, const char *error)
+candidate_take_sighting(Candidate *c, const Sighting *seen, uint64_t now_ns)
 {
-	const char *text = "does not respond: ";
-	Sighting sighting = report == NULL ? SIGHTING_SILENCE : classify_report(c, report, &text);
+	static const ProbeReport silence;
+	const ProbeReport *report = seen->outcome == PROBE_ANSWERED ? seen->report : &silence;
+	PeerFacts *facts = &c->facts.peers[c->next];
+	CandidatePeer *peer = &c->peers[c->next];
+	PeerState state = classify_sighting(c, seen);
+	bool is_listed = c->next < c->facts.listed;
+	bool has_released = !is_listed && seen->standing == STANDING_ABSENT && report->leader_id != 0;
 
-	c->has_seen_data |= report != NULL && report->state != PROBE_EMPTY;
-	c->running[c->next] =
-		report != NULL && report->state == PROBE_MEMBER ? PROBE_HISTORY(report) : (ProbeHistory){0};
-	if (sighting == SIGHTING_LEADER)
-		c->led = c->next;
-	if (report != NULL && sighting == SIGHTING_EMPTY)
-	{
-		c->has_changed |= c->ids[c->next] != report->member_id;
-		c->ids[c->next] = report->member_id;
-		c->empty_count++;
-	}
-	else if (sighting >= c->sighting)
-	{
-		c->sighting = sighting;
-		(void) snprintf(c->finding, sizeof(c->finding), "%s %s%s", c->list->members[c->next].name,
-						text, report == NULL ? error : "");
-	}
+	c->has_changed |= is_listed && (facts->state != state || facts->id != report->member_id);
+	*facts =
+		(PeerFacts){state, facts->sign, report->member_id, report->last_term, report->last_index};
+	/* [membership-13] */
+	if (state >= PEER_HALF_JOINED && !has_released)
+		facts->sign = SIGN_SEEN;
+	else if (now_ns >= peer->calling_ns)
+		facts->sign = state >= PEER_EMPTY ? SIGN_NONE : Min(facts->sign, SIGN_SEEN);
+	c->has_seen_data |= state >= PEER_HALF_JOINED;
+	peer->has_answered |= state >= PEER_EMPTY;
+	if (peer->has_answered)
+		facts->sign = Min(facts->sign, SIGN_SEEN);
+	peer->history = report->state == PROBE_MEMBER ? PROBE_HISTORY(report) : (ProbeHistory){0};
+	peer->own_id = seen->own_id;
+	if (state < PEER_SELF)
+		(void) snprintf(peer->detail, sizeof(peer->detail), "%s", seen->error);
+	else
+		(void) snprintf(peer->detail, sizeof(peer->detail), "%" PRIx64, seen->own_id);
 	c->next++;
 }
 
-/* [membership-9] What speaks against a bootstrap even if all listed members are empty, or NULL. */
-static const char *
-own_objection(const Candidate *c)
+bool
+candidate_must_probe(Candidate *c, uint64_t now_ns)
 {
-	if (c->report.state != PROBE_EMPTY)
-		return "this member was removed, and no other has data: restore a backup or this member's "
-			   "directory (doc/disaster-recovery.md); to start an empty cluster, " ADVICE_SET_ASIDE;
-	if ((c->report.flags & PROBE_AWAITS_RESTORE) != 0)
-		return NULL;
-	if ((c->report.flags & PROBE_FORBIDS) != 0)
-		return BOOTSTRAP_FORBIDDEN;
-	return c->sign[0] != '\0' && !(c->is_ordered && candidate_is_seed(c)) ? c->sign : NULL;
+	if (c->next < c->facts.count && c->facts.peers[c->next].state == PEER_SELF)
+		c->next++;
+	return now_ns >= c->round_ns && c->next < c->facts.count;
 }
 
-static void
-end_round(Candidate *c, uint64_t now_ns)
+StartAction
+candidate_step(Candidate *c, uint64_t now_ns)
 {
-	/* [membership-2] Silence proves nothing: that member may have the only copy of the data. */
-	bool all_are_empty = FAULT(auto_majority_empty) ? 2 * (c->empty_count + 1) > c->list->count
-													: c->sighting == SIGHTING_EMPTY;
-	const char *objection = own_objection(c);
+	StartFacts *f = &c->facts;
+	bool is_quiet = true, sees_data = false;
 
-	if (!all_are_empty || objection != NULL)
-		c->empty_rounds = 0;
-	else
-		c->empty_rounds = c->has_changed ? 1 : c->empty_rounds + 1;
-	/* Another member's sign may be a wrong flag, which the rolling update is about to correct. */
-	if (c->sighting > SIGHTING_SIGN || c->has_obstacle)
-		c->quiet_ns = 0;
-	else if (c->quiet_ns == 0)
-		c->quiet_ns = now_ns;
-	/* Of two members that have each seen a sign, neither must only point to the other. */
-	if (objection != NULL && (c->sighting == SIGHTING_EMPTY || c->sighting == SIGHTING_SIGN))
-		(void) snprintf(c->finding, sizeof(c->finding), "%.600s%s%.90s", objection,
-						objection == c->sign ? " on " : "",
-						objection == c->sign ? c->list->members[0].name : "");
-	else if (c->sighting == SIGHTING_EMPTY)
-		(void) snprintf(c->finding, sizeof(c->finding), "all members are empty: %s %s",
-						c->list->members[0].name,
-						(c->report.flags & PROBE_AWAITS_RESTORE) != 0
-							? "is restoring --archive-remote"
-							: "will bootstrap the cluster");
-	if (now_ns >= c->leader_ns)
-		memcpy(c->reason, c->finding, sizeof(c->reason));
-	c->round_ns =
-		now_ns +
-		(candidate_is_seed(c) && c->sighting <= SIGHTING_SILENCE ? SEED_ROUND_NS : OTHER_ROUND_NS);
-	c->next = c->empty_count = 0;
-	c->has_changed = c->has_obstacle = false;
-	c->has_round = true;
-	c->sighting = SIGHTING_EMPTY;
+	if (now_ns < c->round_ns || c->next < f->count)
+		return START_WAIT;
+	for (const PeerFacts *peer = f->peers; peer < f->peers + f->listed; peer++)
+	{
+		/* Another member's sign may be a wrong flag, which a rolling update is about to correct. */
+		is_quiet &=
+			peer->state == PEER_CLOSED || (peer->state >= PEER_SELF && peer->state <= PEER_FORBIDS);
+		sees_data |= peer->state >= PEER_HAS_SIGN;
+	}
+	if (!is_quiet || c->quiet_ns == 0)
+		c->quiet_ns = is_quiet ? now_ns : 0;
+	if (now_ns >= c->callers[0].until_ns)
+		f->call = LEADER_SILENT;
+	f->has_round = true;
+	f->is_confirmed = now_ns >= c->listen_ns && (!c->has_changed || FAULT(auto_one_round));
+	f->is_overdue = now_ns - c->begun_ns >= STALLED_NS;
+	c->round_ns = now_ns + (f->is_seed && !sees_data ? SEED_ROUND_NS : OTHER_ROUND_NS);
+	c->next = 0;
+	c->has_changed = false;
+	return candidate_decide(c, now_ns);
 }
 
 /*
@@ -215,84 +256,68 @@ end_round(Candidate *c, uint64_t now_ns)
 bool
 candidate_awaits_bootstrap(const Candidate *c, uint64_t now_ns)
 {
-	return !candidate_is_seed(c) && own_objection(c) == NULL && !c->has_seen_data &&
-		   c->quiet_ns != 0 && now_ns - c->quiet_ns >= 2 * leader_silence_ns();
+	uint64_t flags = start_report_flags(&c->facts);
+
+	return !c->facts.is_seed && (flags == 0 || (flags & PROBE_AWAITS_RESTORE) != 0) &&
+		   !c->has_seen_data && c->quiet_ns != 0 && now_ns - c->quiet_ns >= 2 * leader_silence_ns();
 }
 
-CandidateAction
-candidate_step(Candidate *c, uint64_t now_ns)
+/* ---- calls ---- */
+
+void
+candidate_take_sign(Candidate *c, const char *urls, PeerSign sign, uint64_t now_ns)
 {
-	bool sees_leader = c->sighting == SIGHTING_LEADER;
+	StartFacts *f = &c->facts;
+	ConfigUrl parsed[CONFIG_URLS_MAX];
+	int count = config_urls(urls, parsed, CONFIG_URLS_MAX), peer = DECLARED_NONE;
 
-	if (now_ns < c->round_ns)
-		return CANDIDATE_WAIT;
-	if (c->next < c->list->count && strcmp(c->list->members[c->next].name, c->report.name) == 0)
-		c->next++;
-	if (c->next < c->list->count)
-		return CANDIDATE_PROBE;
-	end_round(c, now_ns);
-	if (now_ns < c->bootstrap_ns)
-		return CANDIDATE_WAIT;
-	/* A leader that calls adds this member itself, under the candidate id. */
-	if (sees_leader && !has_rival(c, c->running[c->led], now_ns) &&
-		!probe_histories_differ(PROBE_HISTORY(&c->report), c->running[c->led]))
-		return CANDIDATE_ASK;
-	return candidate_is_seed(c) && c->empty_rounds >= (FAULT(auto_one_round) ? 1 : 2)
-			   ? CANDIDATE_BOOTSTRAP
-			   : CANDIDATE_WAIT;
-}
-
-/* ---- probes of a leader ---- */
-
-static void
-explain_request(Candidate *c, const ProbeRequest *request, const char *text)
-{
-	(void) snprintf(c->reason, sizeof(c->reason), "the leader of cluster %" PRIx64 " %s",
-					request->cluster_id, text);
-}
-
-/* Sets the reason in any case. */
-static bool
-may_join(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
-{
-	const ProbeReport *own = &c->report;
-
-	if (request->name != probe_digest(own->name))
-		explain_request(c, request,
-						"expects another --name at this URL: correct --name or the declared list");
-	else if (request->token != own->token)
-		explain_request(
-			c, request,
-			"has another --initial-cluster-token: use its token if this member is to join it");
-	else if (probe_histories_differ(PROBE_HISTORY(own), PROBE_HISTORY(request)))
-		(void) snprintf(
-			c->reason, sizeof(c->reason),
-			"the leader of cluster %" PRIx64 " has another history than this member's "
-			"data, as after force-new-cluster or a restore: this member (revision %" PRIu64
-			"%s) may have the only copy of writes that the cluster (revision %" PRIu64
-			") lacks; see doc/disaster-recovery.md to keep them; to make this member "
-			"join, " ADVICE_SET_ASIDE,
-			request->cluster_id, own->revision, c->last_write, request->revision);
-	else if (!has_rival(c, PROBE_HISTORY(request), now_ns))
+	for (int i = 0; i < count && peer == DECLARED_NONE; i++)
+		peer = declared_find_url(c->list, parsed[i].text);
+	for (int i = f->listed; count > 0 && i < START_PEERS_MAX && peer == DECLARED_NONE; i++)
 	{
-		explain_request(c, request, "adds this member once a majority of the voters is up to date");
-		return true;
+		if (i == f->count)
+			memcpy(c->peers[f->count++].url, parsed[0].text, CONFIG_URL_SIZE);
+		if (strcmp(c->peers[i].url, parsed[0].text) == 0)
+			peer = i;
 	}
-	return false;
+	c->has_seen_data |= sign == SIGN_CALLING;
+	/* Earlier versions have stored the whole list, with this member in it. */
+	if (peer == DECLARED_NONE || f->peers[peer].state == PEER_SELF)
+	{
+		f->has_unnamed_sign |= peer == DECLARED_NONE || sign == SIGN_CALLING;
+		return;
+	}
+	f->peers[peer].sign = c->peers[peer].has_answered ? SIGN_SEEN : sign;
+	if (sign == SIGN_CALLING)
+		c->peers[peer].calling_ns = now_ns + 2 * probe_call_interval_ns();
 }
 
-CandidateAction
+bool
 candidate_take_request(Candidate *c, const ProbeRequest *request, uint64_t now_ns)
 {
-	c->leader_ns = c->bootstrap_ns = now_ns + leader_silence_ns();
+	StartFacts *f = &c->facts;
+	bool joins;
+
 	c->has_seen_data = true;
-	note_caller(c, PROBE_HISTORY(request), now_ns);
-	if (!may_join(c, request, now_ns) || !c->has_round)
-		return CANDIDATE_WAIT;
+	if (f->mode != MODE_AUTO)
+		return false;
+	if (probe_histories_differ(PROBE_HISTORY(&c->callers[0].request), PROBE_HISTORY(request)))
+		c->callers[1] = c->callers[0];
+	c->listen_ns = now_ns + leader_silence_ns();
+	c->callers[0] = (Caller){*request, c->listen_ns};
 	if (FAULT(auto_keep_old_id) && request->member_id != 0)
 		c->report.member_id = request->member_id;
+	if (request->name != probe_digest(c->report.name))
+		f->call = LEADER_OTHER_NAME;
+	else if (request->token != c->report.token)
+		f->call = LEADER_OTHER_TOKEN;
+	else if (probe_histories_differ(PROBE_HISTORY(&c->report), PROBE_HISTORY(request)))
+		f->call = LEADER_OTHER_HISTORY;
 	/* [membership-1] Any other id has promised what this member does not remember. */
-	if (request->member_id == c->report.member_id)
-		return CANDIDATE_JOIN;
-	return request->removed_id == c->report.member_id ? CANDIDATE_REDRAW : CANDIDATE_WAIT;
+	else
+		f->call = request->member_id == c->report.member_id ? LEADER_INVITES : LEADER_CALLS;
+	joins = candidate_decide(c, now_ns) == START_JOIN;
+	/* An invitation holds only for this call. */
+	f->call = Min(f->call, LEADER_CALLS);
+	return joins;
 }

@@ -4,3 +4,4 @@ SERVER_OBJS += src/backend/replication/membership/census.o
 SERVER_OBJS += src/backend/replication/membership/force.o
 SERVER_OBJS += src/backend/replication/membership/olddata.o
 SERVER_OBJS += src/backend/replication/membership/reconcile.o
+SERVER_OBJS += src/backend/replication/membership/decide.o

@@ -269,7 +269,7 @@ plan_arrival(Reconciler *r, uint32_t declared, Claim claim, ReconcileAction *act
 			   propose_change(r, entry, "", wanted->urls, "a member has moved to its declared URLs",
 							  action);
 	}
-	if (finding->kind != FOUND_CANDIDATE || claim != CLAIM_VALID)
+	if (finding->kind != FOUND_CANDIDATE || claim != CLAIM_VALID || r->admits_none)
 		return false;
 	/*
 	 * [membership-3] Only a new candidate at a member's own URL proves that the member will not return.

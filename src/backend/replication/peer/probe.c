@@ -18,23 +18,25 @@ take_report(void *report, const PeerHttpResponse *response, char error[PEER_ERRO
 	return RUSD_IO;
 }
 
-Status
+ProbeOutcome
 probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, ProbeReport *report,
 		   char error[PEER_ERROR_SIZE])
 {
 	char value[PROBE_REQUEST_BYTES];
 	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
+	ProbeOutcome outcome;
 	const PeerHttpRequest spec = {.path = PROBE_PATH,
 								  .headers = header,
 								  .body = "",
 								  .take = take_report,
 								  .taker = report,
+								  .outcome = &outcome,
 								  .connect_limit_ms = probe_timeout_ms()};
 
 	if (!config_allows_peer_url(url))
 	{
 		snprintf(error, PEER_ERROR_SIZE, "--peer-secret-file needs an https peer URL");
-		return RUSD_IO;
+		return PROBE_UNREACHABLE;
 	}
 	if (request != NULL)
 	{
@@ -44,21 +46,30 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 	/* A member may probe for longer than its certificate is valid. */
 	if (config_url_has_tls(url))
 		(void) tls_contexts_look();
-	return peer_http_get(url, tls_contexts_get(TLS_TO_PEERS), &spec, timeout_ms, error);
+	(void) peer_http_get(url, tls_contexts_get(TLS_TO_PEERS), &spec, timeout_ms, error);
+	return outcome;
 }
 
-Status
+ProbeOutcome
 probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request, int timeout_ms,
 		  ProbeReport *report, char error[PEER_ERROR_SIZE])
 {
-	ConfigUrl url;
+	ProbeOutcome best = PROBE_REFUSED;
 
 	snprintf(error, PEER_ERROR_SIZE, "no valid peer URL");
-	for (uint32_t i = 0; i < count; i++)
-		if (config_urls(urls[i], &url, 1) == 1 &&
-			probe_send(&url, request, timeout_ms, report, error) == RUSD_OK)
-			return RUSD_OK;
-	return RUSD_IO;
+	for (uint32_t i = 0; i < count && best != PROBE_ANSWERED; i++)
+	{
+		char why[PEER_ERROR_SIZE] = "";
+		ProbeOutcome outcome;
+		ConfigUrl url;
+
+		if (config_urls(urls[i], &url, 1) != 1 ||
+			(outcome = probe_send(&url, request, timeout_ms, report, why)) < best)
+			continue;
+		best = outcome;
+		memcpy(error, why, sizeof(why));
+	}
+	return best;
 }
 
 bool
@@ -71,13 +82,4 @@ probe_url_resolves(const ConfigUrl *url)
 		return false;
 	resolve_free(found);
 	return true;
-}
-
-bool
-probe_found_no_process(const char *last_url, const char *error)
-{
-	ConfigUrl url;
-
-	return strstr(error, strerror(ECONNREFUSED)) != NULL ||
-		   (config_urls(last_url, &url, 1) == 1 && !probe_url_resolves(&url));
 }

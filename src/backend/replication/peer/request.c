@@ -30,12 +30,13 @@ typedef struct Request
 	const void *arg;
 	Stream stream;
 	OutboundWait wait;
+	ProbeOutcome outcome;
 	/* The results of a gRPC call. */
 	Bytes response;
 	int code;
 } Request;
 
-/* Tries the URL's addresses in turn until one succeeds.  Otherwise reports the last failure. */
+/* Tries the URL's addresses in turn until one succeeds.  Otherwise reports the strongest failure. */
 static Status
 try_addresses(Request *request, const ConfigUrl *url, TlsContext *context,
 			  char error[PEER_ERROR_SIZE])
@@ -51,21 +52,29 @@ try_addresses(Request *request, const ConfigUrl *url, TlsContext *context,
 	for (const struct addrinfo *at = found; at != NULL && status != RUSD_OK; at = at->ai_next)
 	{
 		int64_t end = outbound_address_deadline(at, deadline);
+		ProbeOutcome outcome = PROBE_ANSWERED;
 
 		wait->deadline = Min(end, outbound_now() + request->connect_timeout_ms * NS_PER_MS);
 		status = outbound_connect(stream, at, NULL, wait);
+		if (status != RUSD_OK)
+			outcome = errno == ECONNREFUSED ? PROBE_REFUSED : PROBE_UNREACHABLE;
 		if (status == RUSD_OK && config_url_has_tls(url))
 			status =
 				outbound_handshake(stream, context, config_url_host(url), request->protocol, wait);
 		wait->deadline = end;
-		status = status == RUSD_OK ? request->perform(request, config_url_authority(url, authority))
-								   : RUSD_IO;
-		if (status != RUSD_OK)
+		if (status == RUSD_OK)
+			status = request->perform(request, config_url_authority(url, authority));
+		else if (status != RUSD_TIMEOUT)
+			status = RUSD_IO;
+		if (status != RUSD_OK && outcome == PROBE_ANSWERED)
+			outcome = status == RUSD_TIMEOUT ? PROBE_STALLED : PROBE_REJECTED;
+		if (status != RUSD_OK && outcome >= request->outcome)
 			snprintf(error, PEER_ERROR_SIZE, "%s", stream->error);
+		request->outcome = Max(request->outcome, outcome);
 		outbound_close(stream);
 	}
 	resolve_free(found);
-	return status;
+	return status == RUSD_TIMEOUT ? RUSD_IO : status;
 }
 
 /* ---- HTTP ---- */
@@ -144,7 +153,7 @@ perform_http(Request *request, const char *authority)
 	status = outbound_http(stream, text, response, RESPONSE_BYTES_MAX, &length, &request->wait);
 	/* etcd often keeps the connection open for seconds after its response. */
 	if (status != RUSD_OK && !peer_response_is_complete(response, length))
-		return RUSD_IO;
+		return status == RUSD_TIMEOUT ? status : RUSD_IO;
 	status = peer_response_parse(response, &parsed, stream->error);
 	return status == RUSD_OK ? spec->take(spec->taker, &parsed, stream->error) : status;
 }
@@ -158,8 +167,11 @@ peer_http_get(const ConfigUrl *url, TlsContext *context, const PeerHttpRequest *
 					   .timeout_ms = timeout_ms,
 					   .perform = perform_http,
 					   .arg = spec};
+	Status status = try_addresses(&request, url, context, error);
 
-	return try_addresses(&request, url, context, error);
+	if (spec->outcome != NULL)
+		*spec->outcome = request.outcome;
+	return status;
 }
 
 /* ---- gRPC ---- */
@@ -182,7 +194,7 @@ complete_call(Request *request, NetLink *link, LinkCall *call, Bytes message)
 
 		/* A server that never pauses must not keep this process busy. */
 		if (is_late || stop_requested)
-			return outbound_fail(stream, RUSD_IO, PEER_ERROR_TIMED_OUT);
+			return outbound_fail(stream, RUSD_IO, OUTBOUND_TIMED_OUT);
 		is_late = outbound_now() >= request->wait.deadline;
 		status = outbound_exchange(stream, link, &request->wait);
 		if (status == RUSD_END)

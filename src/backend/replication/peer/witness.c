@@ -663,7 +663,8 @@ original_is_running(PageAccess *access)
 	}
 	peer_places_find(places, access, my_shm->recovered->member_id);
 	for (uint32_t i = 0; i < places->stored_count && history.parent != 0; i++)
-		if (probe_send(&places->urls[i], NULL, probe_timeout_ms(), report, error) == RUSD_OK &&
+		if (probe_send(&places->urls[i], NULL, probe_timeout_ms(), report, error) ==
+				PROBE_ANSWERED &&
 			report->state == PROBE_MEMBER && report->history_id == history.parent)
 			return true;
 	return false;

@@ -19,6 +19,7 @@
 #include "base/utils/log.h"
 #include "etcdformat/ids/ids.h"
 #include "network/sandbox/confine.h"
+#include "replication/membership/decide.h"
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
 #include "replication/membership/reconcile.h"
@@ -54,154 +55,131 @@ reconciler_sleep(int ms)
 
 /* ---- rusdctl force-new-cluster ---- */
 
-/* What the rounds of probes for one request have found. */
+/* What the rounds of probes for one request have found.  This member is the first peer. */
 typedef struct ForceCheck
 {
-	uint64_t objecting; /* a bit for each member whose last response spoke against the request */
-	bool has_silence;   /* in the last round */
-	bool has_stalled;   /* likewise: a member is there, but has not responded */
-	char refusal[FORCE_OUTCOME_BYTES];
+	StartFacts facts;
+	ProbeReport own;
+	struct
+	{
+		char name[PROBE_NAME_BYTES];
+		char error[200];
+	} peers[START_PEERS_MAX];
 } ForceCheck;
 
-StaticAssert(CONFIG_MEMBERS_MAX <= 64, "each member has a bit");
-
-/*
- * Returns true and fills `refusal` if what a peer reports speaks against the request.  The order of
- * the members is total, so that only one of them acts if the command is run on all at once.
- */
-static bool
-peer_objects(const ProbeReport *own, const ProbeReport *peer, char refusal[FORCE_OUTCOME_BYTES])
+static PeerFacts
+force_peer_facts(const ProbeReport *own, const ProbeReport *peer)
 {
-	if (peer->leader_id != 0)
-		(void) snprintf(refusal, FORCE_OUTCOME_BYTES, "member %s has a leader", peer->name);
-	else if (peer->last_term > own->last_term ||
-			 (peer->last_term == own->last_term && peer->last_index > own->last_index))
-		(void) snprintf(refusal, FORCE_OUTCOME_BYTES,
-						"member %s has a newer Raft log: run the command there", peer->name);
-	else if (peer->last_term == own->last_term && peer->last_index == own->last_index &&
-			 peer->member_id < own->member_id)
-		(void) snprintf(refusal, FORCE_OUTCOME_BYTES,
-						"member %s has the same Raft log and a lower ID: run the command there",
-						peer->name);
-	else
-		return false;
-	return true;
+	if (peer->state != PROBE_MEMBER || peer->cluster_id != own->cluster_id)
+		return (PeerFacts){.state = PEER_EMPTY};
+	return (PeerFacts){peer->leader_id != 0 ? PEER_LED : PEER_SURVIVOR, SIGN_NONE, peer->member_id,
+					   peer->last_term, peer->last_index};
 }
 
-/* Returns true if the member runs.  An objection outlasts silence, which may be a forced restart. */
+/* Returns true if the member runs.  Evidence of life outlasts silence, which may be a forced restart. */
 static bool
-check_peer(const ProbeReport *own, const StoreMember *member, uint64_t bit, ForceCheck *check)
+force_probe(ForceCheck *check, const StoreMember *member, int place)
 {
 	ProbeReport *peer = LARGE_STATIC(ProbeReport);
+	PeerFacts *facts = &check->facts.peers[place];
 	char error[PEER_ERROR_SIZE];
-	bool has_data;
+	ProbeOutcome outcome = probe_any((const char *const *) member->peer_urls,
+									 member->peer_url_count, NULL, probe_timeout_ms(), peer, error);
 
-	if (probe_any((const char *const *) member->peer_urls, member->peer_url_count, NULL,
-				  probe_timeout_ms(), peer, error) != RUSD_OK)
+	(void) snprintf(check->peers[place].name, PROBE_NAME_BYTES, "%s", member->name);
+	if (outcome == PROBE_ANSWERED)
+		*facts = force_peer_facts(&check->own, peer);
+	else if ((PeerState) outcome >= facts->state)
 	{
-		check->has_silence = true;
-		/* A member that is paused, overloaded or still recovering may have the newest Raft log. */
-		if (strcmp(error, PEER_ERROR_TIMED_OUT) == 0 && check->objecting == 0)
-		{
-			check->has_stalled = true;
-			(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES,
-							"member %s accepts connections but does not respond: wait for it, or "
-							"stop it",
-							member->name);
-		}
-		return false;
+		facts->state = (PeerState) outcome;
+		(void) snprintf(check->peers[place].error, sizeof(check->peers[place].error), "%.199s",
+						error);
 	}
-	has_data = peer->state == PROBE_MEMBER && peer->cluster_id == own->cluster_id;
-	if (!has_data || !peer_objects(own, peer, check->refusal))
-		check->objecting &= ~bit;
-	else if ((check->objecting & bit) == 0)
-	{
-		check->objecting |= bit;
-		log_info("a peer objects to rusdctl force-new-cluster", LOG_TEXT("reason", check->refusal));
-	}
-	return has_data && peer->member_id == member->id && peer->history_id == own->history_id;
+	/* A member that has answered, and now stalls, is still running. */
+	return outcome >= PROBE_STALLED && facts->id == member->id &&
+		   (outcome != PROBE_ANSWERED || peer->history_id == check->own.history_id);
 }
 
-/* Returns true and fills the refusal if the cluster may work without force, or would lose more. */
 static bool
-peers_object(PageAccess *access, const ProbeReport *own, ForceCheck *check)
+force_gather(PageAccess *access, ForceCheck *check)
 {
+	StartFacts *facts = &check->facts;
 	uint32_t voters = 0, running = 0;
 	StoreMember member;
 	Status status;
 
-	check->has_silence = check->has_stalled = false;
-	for (uint64_t after = 0, bit = 1;
-		 (status = survey_next_member(access, after, &member)) == RUSD_OK; bit <<= 1)
+	facts->is_removed = atomic_load(&my_shm->requests->member_removed) != 0;
+	facts->peers[0] = force_peer_facts(&check->own, &check->own);
+	memcpy(check->peers[0].name, check->own.name, PROBE_NAME_BYTES);
+	facts->listed = 1;
+	for (uint64_t after = 0; (status = survey_next_member(access, after, &member)) == RUSD_OK;)
 	{
-		bool runs = member.id == own->member_id ||
-					(!member.is_witness && check_peer(own, &member, bit, check));
+		bool runs = member.id == check->own.member_id ||
+					(!member.is_witness && force_probe(check, &member, facts->listed++));
 
 		after = member.id;
 		voters += !member.is_learner;
 		running += !member.is_learner && runs;
 		store_member_free(&member);
 	}
-	if (check->objecting != 0 || check->has_stalled)
-		return true;
-	if (status != RUSD_END)
-		(void) snprintf(check->refusal, FORCE_OUTCOME_BYTES, "could not read the members: %s",
-						status_text(status));
-	else if (2 * running > voters)
-		(void) snprintf(
-			check->refusal, FORCE_OUTCOME_BYTES,
-			"a majority of the voters is running: their server logs show why they elect no leader");
-	else
-		return false;
-	return true;
+	facts->has_majority = 2 * running > voters;
+	return status == RUSD_END;
+}
+
+/* Waits for the replay of the WAL.  Returns false if the request needs no decision any more. */
+static bool
+force_read_own(ProbeReport *own)
+{
+	for (; !stop_requested; reconciler_sleep(IDLE_MS))
+	{
+		bool is_known = atomic_load(&my_shm->positions->applied_index) >=
+							my_shm->recovered->hard_state.commit_index &&
+						probe_report_running(my_shm, own);
+		ControlState control;
+
+		shm_control_read(my_shm, &control);
+		if (shm_store_is_missing(my_shm) || (is_known && own->state != PROBE_MEMBER))
+			force_settle(my_fs, false, FORCE_WITHOUT_STORE);
+		else if (!is_known)
+			continue;
+		else if (control.role == ROLE_LEADER && control.voters_count == 1)
+			force_settle(my_fs, true, "this member is already the only voter");
+		else
+			return true;
+		break;
+	}
+	return false;
 }
 
 /* Exits with EXIT_FORCE, or settles the request.  The startup process applies it. */
 static void
-check_force_request(PageAccess *access)
+check_force_request(PageAccess *access, ForceCheck *check)
 {
-	ProbeReport *own = LARGE_STATIC(ProbeReport);
-	ForceCheck check = {0};
-	uint64_t end_ns = 0;
+	uint64_t end_ns =
+		reconciler_now() + FORCE_ELECTIONS * (uint64_t) config.election_timeout * NS_PER_MS;
+	StartReason logged = REASON_COUNT;
 
-	for (; !stop_requested; reconciler_sleep(IDLE_MS))
+	for (; force_read_own(&check->own); reconciler_sleep(IDLE_MS))
 	{
-		ControlState control;
-		bool is_last;
+		char text[START_TEXT_BYTES] = "could not read the members";
 
-		/* Its applier would never catch up. */
-		if (shm_store_is_missing(my_shm))
+		check->facts.is_overdue = reconciler_now() >= end_ns || !check->facts.is_ordered;
+		if (force_gather(access, check) && !stop_requested)
 		{
-			force_settle(my_fs, false, FORCE_WITHOUT_STORE);
-			return;
+			StartDecision decision = start_decide(&check->facts);
+			int peer = Max(decision.peer, 0);
+
+			if (decision.action == START_FORCE)
+				_exit(EXIT_FORCE);
+			start_explain(decision.reason, check->peers[peer].name, "", check->peers[peer].error,
+						  text);
+			if (decision.action == START_REFUSE && peer > 0 && decision.reason != logged)
+				log_info("a peer objects to rusdctl force-new-cluster", LOG_TEXT("reason", text));
+			logged = decision.reason;
 		}
-		/* The members in the store are out of date until the WAL is replayed. */
-		if (atomic_load(&my_shm->positions->applied_index) <
-				my_shm->recovered->hard_state.commit_index ||
-			!probe_report_running(my_shm, own))
-			continue;
-		shm_control_read(my_shm, &control);
-		if (control.role == ROLE_LEADER && control.voters_count == 1)
+		if (check->facts.is_overdue && !stop_requested)
 		{
-			force_settle(my_fs, true, "this member is already the only voter");
-			return;
-		}
-		if (end_ns == 0)
-			end_ns =
-				reconciler_now() + FORCE_ELECTIONS * (uint64_t) config.election_timeout * NS_PER_MS;
-		is_last = reconciler_now() >= end_ns;
-		if (atomic_load(&my_shm->requests->member_removed) != 0)
-			(void) snprintf(check.refusal, FORCE_OUTCOME_BYTES,
-							"this member was removed from its cluster");
-		else if (own->leader_id != 0)
-			(void) snprintf(check.refusal, FORCE_OUTCOME_BYTES, "this member has a leader");
-		/* A silent member may only be starting, so it gets the whole time to object. */
-		else if (!peers_object(access, own, &check) && (is_last || !check.has_silence) &&
-				 !stop_requested)
-			_exit(EXIT_FORCE);
-		if (is_last && !stop_requested)
-		{
-			force_settle(my_fs, false, check.refusal);
+			force_settle(my_fs, false, text);
 			return;
 		}
 	}
@@ -257,11 +235,11 @@ carry_out_probe(Reconciler *reconciler, const ReconcileAction *action)
 {
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char error[PEER_ERROR_SIZE];
-	Status status =
+	ProbeOutcome outcome =
 		probe_any(action->target->urls, action->target->url_count,
 				  action->is_call ? &action->request : NULL, probe_timeout_ms(), report, error);
 
-	reconcile_take(reconciler, action, status == RUSD_OK ? report : NULL, error);
+	reconcile_take(reconciler, action, outcome == PROBE_ANSWERED ? report : NULL, error);
 }
 
 /* A problem that becomes a condition, and is logged now and then, if it lasts. */
@@ -308,7 +286,7 @@ report_problem(const char *problem)
 
 /* A stopping member's file may be outdated, so it only waits to be let go. */
 static void
-survey_if_due(Reconciler *reconciler, PageAccess *access, ProposalWriter *writer)
+survey_if_due(Reconciler *reconciler, PageAccess *access, ProposalWriter *writer, bool *voter_stays)
 {
 	static Pending pending = {.condition = CONDITION_MEMBERS_FILE_PENDING,
 							  .warning = "--members-file is not in force",
@@ -319,7 +297,7 @@ survey_if_due(Reconciler *reconciler, PageAccess *access, ProposalWriter *writer
 		return;
 	if (atomic_load(&my_shm->requests->stop_delayed) != 0)
 	{
-		if (survey_allows_stop(access, reconciler_now()))
+		if (survey_allows_stop(access, reconciler_now(), voter_stays))
 			_exit(EXIT_MAY_STOP);
 	}
 	else if (*config.members_file != '\0')
@@ -425,30 +403,32 @@ read_initial_list(void)
 }
 
 does_not_return void
-reconciler_main(void)
+reconciler_main(uint64_t (*archived_index)(uint64_t history_id))
 {
 	Reconciler *reconciler = LARGE_STATIC(Reconciler);
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	/* Before the sandbox, which allows writing only to a request that exists now. */
 	bool has_request = force_is_requested(my_fs);
-	bool is_fresh = order_is_fresh(my_fs, FORCE_FILE);
-	bool is_clean = false;
+	ForceCheck *check = LARGE_STATIC(ForceCheck);
+	bool is_clean = false, voter_stays = false;
 	ProposalWriter writer;
 
 	if (shm_restrict(my_shm, my_slot, 1) != RUSD_OK)
 		_exit(1);
+	check->facts.mode = MODE_FORCE;
+	check->facts.is_ordered = order_is_fresh(my_fs, FORCE_FILE);
+	has_request = has_request && force_read_own(&check->own);
+	/* The sandbox cannot run rclone. */
+	if (has_request)
+		check->facts.archived_index = archived_index(check->own.history_id);
 	confine(CONFINE_RECONCILER);
 	proposal_writer_init(&writer, my_shm, my_slot);
 	reconciler->token = probe_digest(config.initial_cluster_token);
 	reconciler->initial = config_is_auto() ? read_initial_list() : NULL;
 	reconciler->is_candidate_id = member_id_is_candidate;
 	reconciler->is_own_url = is_own_url;
-	if (has_request && !is_fresh)
-		force_settle(my_fs, false,
-					 "the request has expired, and the cluster may have recovered since: if it has "
-					 "not, run the command again");
-	else if (has_request)
-		check_force_request(&access);
+	if (has_request)
+		check_force_request(&access, check);
 	while (!stop_requested)
 	{
 		ReconcileAction action;
@@ -464,7 +444,9 @@ reconciler_main(void)
 			carry_out_probe(reconciler, &action);
 		report_problem(reconciler->problem);
 		report_stale_list(reconciler);
-		survey_if_due(reconciler, &access, &writer);
+		survey_if_due(reconciler, &access, &writer, &voter_stays);
+		reconciler->admits_none = config.restore_from_archive && !voter_stays &&
+								  atomic_load(&my_shm->requests->stop_delayed) != 0;
 		is_clean = is_clean || delete_old_data(&reconciler->control);
 		if (!has_acted)
 			reconciler_sleep(reconciler->problem[0] != '\0' ? BUSY_MS : IDLE_MS);

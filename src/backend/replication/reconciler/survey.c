@@ -53,7 +53,7 @@ survey_probe(const ProbeReport *own, const StoreMember *member, CensusMember *en
 	char error[PEER_ERROR_SIZE];
 
 	if (report == peer && probe_any((const char *const *) member->peer_urls, member->peer_url_count,
-									NULL, probe_timeout_ms(), peer, error) != RUSD_OK)
+									NULL, probe_timeout_ms(), peer, error) != PROBE_ANSWERED)
 		return;
 	if (report->state != PROBE_MEMBER || report->member_id != member->id ||
 		probe_histories_differ(PROBE_HISTORY(report), PROBE_HISTORY(own)))
@@ -193,15 +193,12 @@ domain_resolves(ConfigUrl *url)
 }
 
 static bool
-is_uninstalled(const Census *census, uint64_t now_ns)
+is_uninstalled(bool remains, uint64_t now_ns)
 {
 	static uint64_t since_ns;
 	ConfigUrl urls[CONFIG_URLS_MAX];
 	int count = config_urls(config.initial_advertise_peer_urls, urls, CONFIG_URLS_MAX);
-	bool remains = false;
 
-	for (uint32_t i = 0; i < census->count; i++)
-		remains |= census->members[i].presence == PRESENCE_STAYING;
 	for (int i = 0; i < count && !remains; i++)
 		remains = domain_resolves(&urls[i]);
 	if (remains)
@@ -212,7 +209,7 @@ is_uninstalled(const Census *census, uint64_t now_ns)
 }
 
 bool
-survey_allows_stop(PageAccess *access, uint64_t now_ns)
+survey_allows_stop(PageAccess *access, uint64_t now_ns, bool *voter_stays)
 {
 	static uint64_t begun_ns;
 	static bool has_logged;
@@ -229,7 +226,10 @@ survey_allows_stop(PageAccess *access, uint64_t now_ns)
 	if (!survey_take(access, applied_configuration(), NULL, &census) ||
 		atomic_load(&my_shm->requests->member_removed) != 0)
 		return false;
-	if (census_allows_stop(&census) || is_uninstalled(&census, now_ns))
+	*voter_stays = false;
+	for (uint32_t i = 0; i < census.count; i++)
+		*voter_stays |= census.members[i].presence == PRESENCE_STAYING;
+	if (census_allows_stop(&census) || is_uninstalled(*voter_stays, now_ns))
 		return true;
 	if (!has_logged)
 		log_warn("delaying the shutdown, which would cost the quorum: waiting until this member is "

@@ -20,6 +20,6 @@ extern const char *survey_members_file(PageAccess *access, const DeclaredList *f
 									   ReconcileAction *action);
 
 /* Call it repeatedly while the postmaster delays a shutdown.  Returns true if that may go ahead. */
-extern bool survey_allows_stop(PageAccess *access, uint64_t now_ns);
+extern bool survey_allows_stop(PageAccess *access, uint64_t now_ns, bool *voter_stays);
 
 #endif /* RECONCILER_SURVEY_H */

@@ -11,5 +11,10 @@
 
 /* The ArchiveHandler for startup_main().  It blocks for as long as the request takes. */
 extern void recover_handle(const ArchiveRequest *request, ArchiveReply *reply);
+/*
+ * Returns the last archived index of a history that has a backup, UINT64_MAX if a later history has
+ * one, or else 0.  Warns and returns 0 if the archive cannot be read in time.
+ */
+extern uint64_t recover_archived_index(uint64_t history_id);
 
 #endif /* RESTORE_RECOVER_H */

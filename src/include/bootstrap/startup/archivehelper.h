@@ -23,33 +23,24 @@ typedef enum ArchiveRequestKind
 typedef struct ArchiveRequest
 {
 	ArchiveRequestKind kind;
+	uint64_t history_id;          /* of a survivor to compare the archive with, or 0 */
 	char members[DECLARED_BYTES]; /* the declared list of the restored cluster */
 } ArchiveRequest;
-
-typedef enum ArchiveState
-{
-	ARCHIVE_EMPTY,
-	ARCHIVE_OBSTACLE, /* it permits neither an empty cluster nor a restore */
-	ARCHIVE_RESTORABLE,
-	ARCHIVE_BUILT,
-	ARCHIVE_INSTALLED
-} ArchiveState;
 
 typedef struct ArchiveReply
 {
 	ArchiveState state;
-	char text[504]; /* unless the archive is empty: completes "this member has no data, and" */
+	uint64_t history_id; /* as requested */
+	uint64_t last_index; /* of that history */
+	char text[504];      /* the detail for a message */
 } ArchiveReply;
 
 /* Forks the helper, which ends with the calling process.  Call it before confine(). */
 extern void archive_helper_start(ArchiveHandler *handler);
-/* Waits for a look at the archive, and fills `sign` as the functions of signs.h do. */
-extern void archive_helper_look(char sign[CANDIDATE_REASON_BYTES]);
-/*
- * The same without waiting, from a recent look.  An existing sign stays.  Returns true if there was
- * none, and the archive is to be restored.
- */
-extern bool archive_helper_poll(char sign[CANDIDATE_REASON_BYTES]);
+/* Updates the facts about both kinds of archive.  Unless it `waits`, they come from a recent look. */
+extern void archive_helper_look(Candidate *candidate, bool waits);
+/* Reads --archive-dir.  Leaves the reply alone if that has no backup or WAL part. */
+extern void archive_dir_look(ArchiveReply *reply);
 /* Call it whenever the seed could bootstrap.  Returns true once the data directory has the member. */
 extern bool archive_helper_restore(const DeclaredList *list);
 extern bool archive_helper_has_restored(void);

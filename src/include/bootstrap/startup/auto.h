@@ -1,12 +1,13 @@
 /*
  * auto.h
- *	  --initial-cluster-state=auto in the startup process: waits until the member may join or bootstrap.
+ *	  Waits in the startup process until a member without data may join, restore or bootstrap.
  *
  * src/include/bootstrap/startup/auto.h
  */
 #ifndef STARTUP_AUTO_H
 #define STARTUP_AUTO_H
 
+#include "base/utils/config.h"
 #include "bootstrap/startup/startup.h"
 #include "storage/store/declared.h"
 
@@ -17,6 +18,8 @@
  * check_seed() is called first if this member may bootstrap, while it is already reported as live.
  */
 extern bool auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join);
+/* The same for --initial-cluster-state=new.  Returns only if this member may bootstrap. */
+extern void founder_wait(const InitialCluster *cluster, const NodeBootstrap *start);
 
 /*
  * Makes the first entries of a new cluster, which add the seed and declare `list`.  The

@@ -8,19 +8,11 @@
 #define STARTUP_REMOTE_H
 
 #include "base/utils/config.h"
-#include "bootstrap/startup/signs.h"
 #include "bootstrap/startup/startup.h"
+#include "replication/membership/candidate.h"
 #include "replication/peer/request.h"
 
 #define REMOTE_ERROR_SIZE PEER_ERROR_SIZE
-
-/* What the other founders have said. */
-typedef struct Founders
-{
-	bool is_running;              /* the cluster has had a leader, and still expects this member */
-	const InitialMember *stalled; /* one that accepts connections but does not respond, or NULL */
-	char sign[CANDIDATE_REASON_BYTES];
-} Founders;
 
 static inline bool
 url_is_among(const ConfigUrl *url, const ConfigUrl *others, int count)
@@ -34,13 +26,8 @@ url_is_among(const ConfigUrl *url, const ConfigUrl *others, int count)
 /* For --initial-cluster-state=existing: fills in the ids, or returns RUSD_INVALID. */
 extern Status remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
 								  char error[REMOTE_ERROR_SIZE]);
-/* For "new": returns RUSD_INVALID if this member has run before, or a founder has etcd's data. */
-extern Status remote_ask_founders(const InitialCluster *initial, const NodeBootstrap *start,
-								  Founders *founders, char error[REMOTE_ERROR_SIZE]);
-/*
- * For "auto": asks `peer` for the member with this one's peer URLs, and fills in its ids.  Returns
- * RUSD_MEMBER_EXISTS if that member has run before, and RUSD_OK only if it has not.
- */
-extern Status remote_find_own(const DeclaredMember *peer, NodeBootstrap *found);
+/* Looks for this member in the list of `peer`: by the ids in `wanted`, or by URL if its member id is 0. */
+extern void remote_find_own(const DeclaredMember *peer, const NodeBootstrap *wanted,
+							Sighting *seen);
 
 #endif /* STARTUP_REMOTE_H */

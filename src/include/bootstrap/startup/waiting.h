@@ -15,8 +15,6 @@
 #include "replication/membership/probe.h"
 
 #define WAITING_REASON_BYTES 768
-/* The response on the peer port to anything but a probe. */
-#define WAITING_PEER_TEXT "this member is waiting to start"
 
 /* What responders serve.  The texts are NUL-terminated. */
 typedef struct WaitingState

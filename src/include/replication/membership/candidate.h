@@ -1,6 +1,6 @@
 /*
  * candidate.h
- *	  What an empty or removed member does under --initial-cluster-state=auto: wait, join or bootstrap.
+ *	  Turns the probes and calls that an empty or removed member sees into facts for start_decide().
  *
  * These functions do no I/O, so the simulator runs them too.  The caller sends the probes.
  *
@@ -9,87 +9,83 @@
 #ifndef MEMBERSHIP_CANDIDATE_H
 #define MEMBERSHIP_CANDIDATE_H
 
-#include "replication/membership/probe.h"
+#include "base/utils/config.h"
+#include "replication/membership/decide.h"
 #include "storage/store/declared.h"
 
-#define CANDIDATE_REASON_BYTES 704
-#define BOOTSTRAP_FORBIDDEN                                                                        \
-	"this member has no data, and --allow-bootstrap=false forbids an empty cluster: check that "   \
-	"its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all " \
-	"members are lost"
-
-/* What a round of probes has found, in rising order of what it explains. */
-typedef enum Sighting
+/* What a peer's member list says about this member. */
+typedef enum Standing
 {
-	SIGHTING_EMPTY,
-	SIGHTING_SILENCE,
-	SIGHTING_SIGN,
-	SIGHTING_MISMATCH,
-	SIGHTING_DATA,
-	SIGHTING_LEADER
+	STANDING_UNKNOWN,
+	STANDING_ETCD, /* the list is etcd's */
+	STANDING_ABSENT,
+	STANDING_UNSTARTED,
+	STANDING_STARTED
+} Standing;
+
+typedef struct Sighting
+{
+	ProbeOutcome outcome;
+	const ProbeReport *report; /* with PROBE_ANSWERED */
+	const char *error;         /* otherwise */
+	Standing standing;
+	uint64_t own_id; /* in that list */
 } Sighting;
+
+typedef struct CandidatePeer
+{
+	char url[CONFIG_URL_SIZE]; /* its first one */
+	char detail[256];          /* for messages */
+	ProbeHistory history;      /* zeros unless it runs */
+	uint64_t own_id;
+	uint64_t calling_ns; /* until then its last connection counts */
+	bool has_answered;
+} CandidatePeer;
 
 /* A cluster whose leader has probed this member. */
 typedef struct Caller
 {
-	ProbeHistory history;
+	ProbeRequest request;
 	uint64_t until_ns;
 } Caller;
 
-/* The caller zeroes it, sets the first two fields, and calls candidate_begin(). */
+/* The caller zeroes it, sets the first group of fields, and calls candidate_begin(). */
 typedef struct Candidate
 {
 	const DeclaredList *list; /* --initial-cluster, which need not have this member */
 	ProbeReport report;       /* this member's own; member_id is the candidate id */
-
-	/* The caller may set these five at any time. */
-	bool has_seen_data;  /* a member with data has connected or responded */
-	bool has_obstacle;   /* in this round, a probe has failed although a process may listen */
+	StartFacts facts;         /* the caller maintains the settings, orders and archive */
+	uint64_t founded_id;      /* MODE_NEW: the cluster id that follows from the flags */
 	char last_write[48]; /* ", no write after TIME" for the data of a removed member; or empty */
-	bool is_ordered;     /* by "rusdctl bootstrap", which overrides signs */
-	char sign[CANDIDATE_REASON_BYTES]; /* of an earlier cluster, such as an archive; or empty */
+	char archive_detail[512];
 
-	char reason[CANDIDATE_REASON_BYTES]; /* why it waits */
+	StartDecision decision;
+	char reason[START_TEXT_BYTES];
 
-	uint64_t bootstrap_ns; /* not before */
-	uint64_t quiet_ns;     /* since when the other members are empty or absent; 0: they are not */
-	uint64_t leader_ns;    /* until then the reason is that of a leader's probe */
-	uint64_t round_ns;     /* when the next round begins */
-	uint32_t next;         /* the index in the list that this round has reached */
-	uint32_t empty_rounds; /* in a row, with unchanged candidate ids */
-	uint32_t empty_count;  /* in this round */
-	bool has_changed;      /* a candidate id, in this round */
-	bool has_round;        /* each listed member has been probed once */
-	uint64_t ids[CONFIG_MEMBERS_MAX];
-	ProbeHistory running[CONFIG_MEMBERS_MAX]; /* of each listed member; zeros unless it runs */
-	Caller callers[2];                        /* the latest, and the latest of another history */
-	uint32_t led;                             /* with SIGHTING_LEADER: the member that has one */
-	Sighting sighting;
-	char finding[CANDIDATE_REASON_BYTES];
+	uint64_t begun_ns;
+	uint64_t listen_ns; /* until then running members get time to call */
+	uint64_t quiet_ns;  /* since when the other members are empty or absent; 0: they are not */
+	uint64_t round_ns;  /* when the next round begins */
+	int next;           /* the peer that this round has reached */
+	bool has_changed;   /* a listed member's state or id, in this round */
+	bool has_seen_data;
+	Caller callers[2]; /* the latest, and the latest of another history */
+	CandidatePeer peers[START_PEERS_MAX];
 } Candidate;
 
-typedef enum CandidateAction
-{
-	CANDIDATE_WAIT,
-	CANDIDATE_PROBE,     /* list->members[next]; then call candidate_take_report() */
-	CANDIDATE_ASK,       /* list->members[led], whether "member add" has added this member */
-	CANDIDATE_BOOTSTRAP, /* alone, with the list as the declared list */
-	CANDIDATE_JOIN,      /* the request's cluster, with the candidate id */
-	CANDIDATE_REDRAW     /* the candidate id was removed: set another one */
-} CandidateAction;
-
 extern void candidate_begin(Candidate *candidate, uint64_t now_ns);
-/* May this member ever bootstrap? */
-extern bool candidate_is_seed(const Candidate *candidate);
 /* Does this member pass /readyz?allow=bootstrap? */
 extern bool candidate_awaits_bootstrap(const Candidate *candidate, uint64_t now_ns);
-/* Returns CANDIDATE_WAIT, CANDIDATE_PROBE, CANDIDATE_ASK or CANDIDATE_BOOTSTRAP. */
-extern CandidateAction candidate_step(Candidate *candidate, uint64_t now_ns);
-/* If there is no response, `report` is NULL and `error` says why. */
-extern void candidate_take_report(Candidate *candidate, const ProbeReport *report,
-								  const char *error);
-/* Takes a leader's probe.  Returns CANDIDATE_WAIT, CANDIDATE_JOIN or CANDIDATE_REDRAW. */
-extern CandidateAction candidate_take_request(Candidate *candidate, const ProbeRequest *request,
-											  uint64_t now_ns);
+/* If it returns true, probe the peer `next`, and call candidate_take_sighting(). */
+extern bool candidate_must_probe(Candidate *candidate, uint64_t now_ns);
+extern void candidate_take_sighting(Candidate *candidate, const Sighting *seen, uint64_t now_ns);
+/* Decides if a round is complete, and otherwise returns START_WAIT. */
+extern StartAction candidate_step(Candidate *candidate, uint64_t now_ns);
+/* Takes a leader's probe.  Returns true if this member is to join with its candidate id. */
+extern bool candidate_take_request(Candidate *candidate, const ProbeRequest *request,
+								   uint64_t now_ns);
+/* The member at these comma-separated URLs has data: SIGN_STORED, or SIGN_CALLING if it has connected. */
+extern void candidate_take_sign(Candidate *candidate, const char *urls, PeerSign sign,
+								uint64_t now_ns);
 
 #endif /* MEMBERSHIP_CANDIDATE_H */

@@ -18,6 +18,16 @@
 #define PROBE_EXTRA_BYTES 32768
 #define PROBE_RESPONSE_BYTES (PROBE_EXTRA_BYTES + 512)
 
+/* How a request to a peer has ended, in rising order of the evidence that a process runs there. */
+typedef enum ProbeOutcome
+{
+	PROBE_REFUSED,     /* nothing listens, or the host name does not resolve */
+	PROBE_UNREACHABLE, /* no connection, for any other reason */
+	PROBE_STALLED,     /* connected, and then timed out */
+	PROBE_REJECTED,    /* connected, but TLS has failed or the response is not valid */
+	PROBE_ANSWERED
+} ProbeOutcome;
+
 typedef enum ProbeState
 {
 	PROBE_EMPTY,   /* waits, and has no data */
@@ -30,9 +40,10 @@ typedef enum ProbeState
 /* The bits of ProbeReport.flags. */
 #define PROBE_RESTORED 1        /* its store comes from a restore or takeover */
 #define PROBE_SAW_CLUSTER 2     /* it is empty, but has seen a sign of an earlier cluster */
-#define PROBE_FORBIDS 4         /* it has --allow-bootstrap=false */
+#define PROBE_FORBIDS 4         /* it has --allow-bootstrap=false or a recovery target */
 #define PROBE_FORCED 8          /* only in a request: the history has been forced */
 #define PROBE_AWAITS_RESTORE 16 /* its only sign is an archive that the seed is to restore */
+#define PROBE_UNDECIDED 32      /* its only sign is an archive that it has not read yet */
 #define PROBE_STOPPING 128      /* it delays its shutdown for --shutdown-quorum-wait */
 
 /* The response.  A number is 0 if it does not apply or is not known. */

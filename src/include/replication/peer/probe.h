@@ -11,21 +11,16 @@
 #include "replication/peer/request.h"
 
 /*
- * Blocks like peer_http_get(), and makes the same TLS checks as a link.  `request` may be NULL.  Returns
- * RUSD_IO and fills `error` if there is no valid response.
+ * Blocks like peer_http_get(), and makes the same TLS checks as a link.  `request` may be NULL.  Fills
+ * `error` if there is no valid response.
  */
-extern Status probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms,
-						 ProbeReport *report, char error[PEER_ERROR_SIZE]);
-/* Tries the URLs of a member until one responds. */
-extern Status probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
-						int timeout_ms, ProbeReport *report, char error[PEER_ERROR_SIZE]);
+extern ProbeOutcome probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms,
+							   ProbeReport *report, char error[PEER_ERROR_SIZE]);
+/* Tries the URLs of a member until one responds.  Returns the strongest outcome. */
+extern ProbeOutcome probe_any(const char *const *urls, uint32_t count, const ProbeRequest *request,
+							  int timeout_ms, ProbeReport *report, char error[PEER_ERROR_SIZE]);
 
 /* Blocks while the resolver works. */
 extern bool probe_url_resolves(const ConfigUrl *url);
-/*
- * After probe_any() has failed with `error`: was the connection refused, or is the host name unknown?
- * Any other failure, such as a timeout or a TLS error, may come from a member with data.
- */
-extern bool probe_found_no_process(const char *last_url, const char *error);
 
 #endif /* PEER_PROBE_H */

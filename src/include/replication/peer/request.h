@@ -11,10 +11,9 @@
 
 #include "base/utils/config.h"
 #include "network/outbound/outbound.h"
+#include "replication/membership/probe.h"
 
 #define PEER_ERROR_SIZE 512
-/* The error if the other side has accepted the connection, but has not responded in time. */
-#define PEER_ERROR_TIMED_OUT OUTBOUND_TIMED_OUT
 
 typedef struct PeerHttpResponse
 {
@@ -34,7 +33,8 @@ typedef struct PeerHttpRequest
 	 */
 	Status (*take)(void *taker, const PeerHttpResponse *response, char error[PEER_ERROR_SIZE]);
 	void *taker;
-	int connect_limit_ms; /* a connect timeout, if 5 seconds may be too short */
+	int connect_limit_ms;  /* a connect timeout, if 5 seconds may be too short */
+	ProbeOutcome *outcome; /* if not NULL, gets the strongest outcome of all addresses */
 } PeerHttpRequest;
 
 /*

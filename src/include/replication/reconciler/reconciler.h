@@ -12,6 +12,6 @@
 /* The exit status with which it ends the delay of --shutdown-quorum-wait. */
 #define EXIT_MAY_STOP 9
 
-does_not_return extern void reconciler_main(void);
+does_not_return extern void reconciler_main(uint64_t (*archived_index)(uint64_t history_id));
 
 #endif /* RECONCILER_RECONCILER_H */

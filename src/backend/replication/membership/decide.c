@@ -1,0 +1,283 @@
+/*
+ * decide.c
+ *	  Maps the facts about a member to an action and a reason.  The first rule that applies wins.
+ *
+ * src/backend/replication/membership/decide.c
+ */
+#include "rusd.h"
+
+#include "base/port/fault.h"
+#include "base/utils/advice.h"
+#include "replication/membership/decide.h"
+
+static const struct
+{
+	const char *row;
+	StartAction action;
+	const char *message;
+	const char *advice;
+} start_reasons[] = {
+#define START_SECTION(title)
+#define START_REASON(symbol, row, action, condition, message, advice)                              \
+	{row, START_##action, message, advice},
+#include "replication/membership/reasonlist.h"
+};
+
+/* Sets of peer states. */
+#define IS(state) (1u << PEER_##state)
+#define ABSENT (IS(CLOSED) | IS(UNREACHABLE))
+#define PRESENT (IS(STALLED) | IS(REJECTED))
+
+#define DECISION(reason, peer)                                                                     \
+	((StartDecision){start_reasons[REASON_##reason].action, REASON_##reason, peer})
+/* Each rule returns from the function if it applies.  A PEER_RULE applies if there is such a peer. */
+#define RULE(applies, reason)                                                                      \
+	do                                                                                             \
+	{                                                                                              \
+		if (applies)                                                                               \
+			return DECISION(reason, START_NO_PEER);                                                \
+	} while (0)
+#define PEER_RULE(peer, reason)                                                                    \
+	do                                                                                             \
+	{                                                                                              \
+		if ((peer) != START_NO_PEER)                                                               \
+			return DECISION(reason, peer);                                                         \
+	} while (0)
+
+static int
+listed_in(const StartFacts *f, uint32_t states)
+{
+	for (int i = 0; i < f->listed; i++)
+		if ((states >> f->peers[i].state & 1) != 0)
+			return i;
+	return START_NO_PEER;
+}
+
+static int
+sign_among(const StartFacts *f, int first, int end, PeerSign least)
+{
+	for (int i = first; i < end; i++)
+		if (f->peers[i].sign >= least)
+			return i;
+	return START_NO_PEER;
+}
+
+static bool
+majority_is_empty(const StartFacts *f)
+{
+	int count = 0;
+
+	for (int i = 0; i < f->listed; i++)
+		count += f->peers[i].state == PEER_EMPTY || f->peers[i].state == PEER_SELF;
+	return 2 * count > f->listed;
+}
+
+static bool
+log_is_newer(const PeerFacts *a, const PeerFacts *b)
+{
+	return a->last_term != b->last_term ? a->last_term > b->last_term
+										: a->last_index > b->last_index;
+}
+
+/* The order is total, so only one member acts if all are forced at once. */
+int
+start_newest(const StartFacts *f)
+{
+	int best = listed_in(f, IS(SURVIVOR));
+
+	for (int i = best + 1; best != START_NO_PEER && i < f->listed; i++)
+		if (f->peers[i].state == PEER_SURVIVOR && !log_is_newer(&f->peers[best], &f->peers[i]) &&
+			(log_is_newer(&f->peers[i], &f->peers[best]) || f->peers[i].id < f->peers[best].id))
+			best = i;
+	return best;
+}
+
+/* "rusdctl bootstrap" overrides signs, but not settings. */
+static bool
+overrides_signs(const StartFacts *f)
+{
+	return f->is_ordered && !f->forbids && !f->has_target;
+}
+
+/* [membership-9] What this member would do if all listed members were empty. */
+static StartDecision
+decide_alone(const StartFacts *f)
+{
+	int source = sign_among(f, f->listed, f->count, SIGN_STORED);
+
+	RULE(f->is_removed, REMOVED);
+	RULE(overrides_signs(f), BOOTSTRAP);
+	RULE(f->forbids && !f->restores, FORBIDDEN);
+	if (source != START_NO_PEER || f->has_unnamed_sign)
+	{
+		if (f->restores)
+			return DECISION(SIGN_BEFORE_RESTORE, source);
+		PEER_RULE(sign_among(f, f->listed, f->count, SIGN_SEEN), UNLISTED);
+		return DECISION(REMEMBERED, source);
+	}
+	RULE(f->archive == ARCHIVE_UNREAD, READING);
+	RULE(f->archive == ARCHIVE_FAULTY, ARCHIVE_FAULT);
+	RULE(f->archive >= ARCHIVE_RESTORABLE && f->restores, RESTORE);
+	RULE(f->has_target, NO_BACKUP);
+	RULE(f->forbids, FORBIDDEN);
+	RULE(f->archive != ARCHIVE_EMPTY, ARCHIVE_IN_USE);
+	return DECISION(BOOTSTRAP, START_NO_PEER);
+}
+
+uint64_t
+start_report_flags(const StartFacts *f)
+{
+	StartAction action = decide_alone(f).action;
+
+	return (f->forbids || f->has_target ? PROBE_FORBIDS : 0) |
+		   (action != START_BOOTSTRAP ? PROBE_SAW_CLUSTER : 0) |
+		   (action == START_RESTORE ? PROBE_AWAITS_RESTORE : 0) |
+		   (action == START_WAIT ? PROBE_UNDECIDED : 0);
+}
+
+static StartDecision
+decide_among_empty(const StartFacts *f)
+{
+	StartDecision own = decide_alone(f);
+	bool restores = own.action == START_RESTORE;
+
+	/* Of two members that have each seen a sign, neither must only point to the other. */
+	if (!restores && own.action != START_BOOTSTRAP)
+		return own;
+	PEER_RULE(listed_in(f, IS(FORBIDS)), PEER_FORBIDS);
+	if (f->is_seed && !restores)
+		PEER_RULE(listed_in(f, IS(NEEDS_RESTORE) | (overrides_signs(f) ? 0 : IS(AWAITS_RESTORE))),
+				  ARCHIVES_DIFFER);
+	if (!f->is_seed || !overrides_signs(f))
+		PEER_RULE(listed_in(f, IS(HAS_SIGN)), PEER_SIGN);
+	PEER_RULE(listed_in(f, IS(UNDECIDED)), LOOKING);
+	if (f->is_seed && f->is_confirmed)
+		return own;
+	RULE(restores, WILL_RESTORE);
+	return DECISION(WILL_BOOTSTRAP, START_NO_PEER);
+}
+
+static StartDecision
+decide_auto(const StartFacts *f)
+{
+	int newest = start_newest(f);
+
+	/* [membership-5] [membership-8] */
+	RULE(f->call == LEADER_OTHER_NAME, OTHER_NAME);
+	RULE(f->call == LEADER_OTHER_TOKEN, OTHER_TOKEN);
+	RULE(f->call == LEADER_OTHER_HISTORY, OTHER_HISTORY);
+	RULE(f->has_rival, TWO_HISTORIES);
+	RULE(!f->has_round, LOOKING);
+	RULE(f->call == LEADER_INVITES, INVITED);
+	RULE(f->call == LEADER_CALLS, BEING_ADDED);
+	if (FAULT(auto_majority_empty) && majority_is_empty(f))
+		return decide_among_empty(f);
+	/* [membership-1] */
+	PEER_RULE(listed_in(f, IS(KNOWS)), NOT_REPLACED);
+	PEER_RULE(listed_in(f, IS(EXPECTS)), ADDED);
+	PEER_RULE(listed_in(f, IS(LED)), NOT_CALLED);
+	if (newest != START_NO_PEER)
+	{
+		/* The advice is to force only where decide_force() would agree. */
+		PEER_RULE(listed_in(f, PRESENT), SILENT);
+		if (f->archive == ARCHIVE_UNREAD)
+			return DECISION(COMPARING, newest);
+		return f->archived_index > f->peers[newest].last_index ? DECISION(ARCHIVE_NEWEST, newest)
+															   : DECISION(NO_LEADER, newest);
+	}
+	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
+	if (!FAULT(auto_removed_is_empty))
+		PEER_RULE(listed_in(f, IS(REMOVED)), PEER_REMOVED);
+	PEER_RULE(listed_in(f, IS(FOREIGN) | IS(MISMATCH)), MISMATCH);
+	PEER_RULE(listed_in(f, IS(NOT_AUTO)), MIXED_MODES);
+	/* [membership-2] Silence proves nothing: that member may have the only copy of the data. */
+	PEER_RULE(listed_in(f, ABSENT | PRESENT), SILENT);
+	PEER_RULE(listed_in(f, IS(HALF_JOINED)), HALF_JOINED);
+	return decide_among_empty(f);
+}
+
+static StartDecision
+decide_new(const StartFacts *f)
+{
+	const uint32_t data = IS(HALF_JOINED) | IS(REMOVED) | IS(SURVIVOR) | IS(LED);
+	StartDecision own = decide_alone(f);
+	int callers = 0;
+
+	for (int i = 0; i < f->listed; i++)
+		callers += f->peers[i].sign == SIGN_CALLING;
+	RULE(!f->has_round, LOOKING);
+	PEER_RULE(listed_in(f, IS(KNOWS)), RAN_BEFORE);
+	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
+	/* The callers refuse a member that has run before, and the rest cannot form a quorum. */
+	if (listed_in(f, data | IS(FOREIGN) | IS(HAS_SIGN)) == START_NO_PEER)
+		RULE(listed_in(f, IS(EXPECTS)) != START_NO_PEER || 2 * callers >= f->listed, LATE_FOUNDER);
+	if (f->forbids || overrides_signs(f))
+		return own;
+	PEER_RULE(listed_in(f, data), PEER_HAS_DATA);
+	PEER_RULE(listed_in(f, IS(FOREIGN)), REINSTALL);
+	PEER_RULE(listed_in(f, IS(HAS_SIGN)), PEER_SIGN);
+	PEER_RULE(sign_among(f, 0, f->listed, SIGN_SEEN), SOURCE_SILENT);
+	if (!f->is_overdue || !majority_is_empty(f))
+		PEER_RULE(listed_in(f, IS(STALLED)), STALLED);
+	PEER_RULE(sign_among(f, 0, f->listed, SIGN_STORED), REMEMBERED);
+	return own;
+}
+
+static StartDecision
+decide_force(const StartFacts *f)
+{
+	int newest = start_newest(f);
+
+	RULE(!f->is_ordered, FORCE_EXPIRED);
+	RULE(f->is_removed, FORCE_REMOVED);
+	PEER_RULE(listed_in(f, IS(LED)), FORCE_HAS_LEADER);
+	/* Such a member may be serving, or have the newest Raft log. */
+	PEER_RULE(listed_in(f, IS(STALLED)), FORCE_STALLED);
+	PEER_RULE(listed_in(f, IS(REJECTED)), FORCE_REJECTED);
+	RULE(f->has_majority, FORCE_MAJORITY);
+	Check(newest != START_NO_PEER);
+	RULE(f->archived_index > f->peers[newest].last_index, FORCE_ARCHIVE);
+	if (newest != f->own)
+		return log_is_newer(&f->peers[newest], &f->peers[f->own]) ? DECISION(FORCE_BEHIND, newest)
+																  : DECISION(FORCE_TIE, newest);
+	if (!f->is_overdue)
+		PEER_RULE(listed_in(f, ABSENT), FORCE_PROBING);
+	return DECISION(FORCE, START_NO_PEER);
+}
+
+StartDecision
+start_decide(const StartFacts *f)
+{
+	if (f->mode == MODE_FORCE)
+		return decide_force(f);
+	return f->mode == MODE_NEW ? decide_new(f) : decide_auto(f);
+}
+
+void
+start_explain(StartReason reason, const char *member, const char *seed, const char *detail,
+			  char text[START_TEXT_BYTES])
+{
+	const size_t limit = START_TEXT_BYTES - 48; /* the row always fits */
+	const char *advice = start_reasons[reason].advice;
+	char pattern[START_TEXT_BYTES];
+	size_t used = 0;
+
+	(void) snprintf(pattern, sizeof(pattern), "%s%s%s", start_reasons[reason].message,
+					*advice != '\0' ? ": " : "", advice);
+	for (const char *at = pattern; *at != '\0' && used < limit; at++)
+	{
+		if (*at != '<')
+		{
+			text[used++] = *at;
+			continue;
+		}
+		(void) snprintf(text + used, limit - used, "%s",
+						at[1] == 'm'   ? member
+						: at[1] == 's' ? seed
+									   : detail);
+		used += strlen(text + used);
+		at += strcspn(at, ">");
+	}
+	(void) snprintf(text + used, START_TEXT_BYTES - used, " (doc/starting.md#%s)",
+					start_reasons[reason].row);
+}

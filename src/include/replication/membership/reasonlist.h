@@ -1,0 +1,117 @@
+/*
+ * reasonlist.h
+ *	  Every result of start_decide(): START_REASON(symbol, row, action, condition, message, advice).
+ *
+ * "make docs" generates the tables of doc/starting.md from it.  <member>, <seed> and <detail> are
+ * placeholders.  There is deliberately no include guard.
+ *
+ * src/include/replication/membership/reasonlist.h
+ */
+/* clang-format off */
+#define HAS_NO_DATA "this member has no data, "
+#define CHECK_VOLUME "check that the volume is mounted"
+#define OR_BOOTSTRAP "; to start an empty cluster all the same, run rusdctl bootstrap on <seed>"
+#define USE_ARCHIVE "stop each member with data, run rusdctl set-aside there, and restore the archive with --restore-from-archive or rusdctl snapshot restore --archive"
+
+START_SECTION("A leader is in reach, with `auto`")
+START_REASON(OTHER_NAME, "other-name", BLOCK, "The leader calls another name",
+	"the leader of cluster <detail> expects another --name at this URL", "correct --name or the declared list")
+START_REASON(OTHER_TOKEN, "other-token", BLOCK, "The leader calls with another token",
+	"the leader of cluster <detail> has another --initial-cluster-token", "use its token if this member is to join it")
+START_REASON(OTHER_HISTORY, "other-history", BLOCK, "This removed member has data of another history",
+	"the leader has another history than this member's data, as after force-new-cluster or a restore: <detail>",
+	"see doc/disaster-recovery.md to keep them; to make this member join, " ADVICE_SET_ASIDE)
+START_REASON(TWO_HISTORIES, "two-histories", BLOCK, "A listed member or a second leader has another history",
+	"two clusters with different histories are reachable, and this member joins neither: <detail>",
+	"compare the members with rusdctl endpoint status, and stop the members of the unwanted cluster")
+START_REASON(INVITED, "invited", JOIN, "The leader has added this member's candidate ID", "joining cluster <detail>", "")
+START_REASON(BEING_ADDED, "being-added", WAIT, "The leader calls, but has not added it yet",
+	"the leader of cluster <detail> adds this member once a majority of the voters is up to date", "")
+START_REASON(NOT_REPLACED, "not-replaced", BLOCK, "No leader calls, and a member has run at this URL",
+	HAS_NO_DATA "but the cluster has it as member <detail>, and the leader has not offered to replace it",
+	CHECK_VOLUME "; if it is lost, and this member is not declared or an upgrade is not finalized, run rusdctl member remove <detail>, then add it again")
+START_REASON(ADDED, "added", JOIN, "`member add` has left an unused ID for this URL", "joining as member <detail>", "")
+START_REASON(NOT_CALLED, "not-called", BLOCK, "A listed member has a leader that does not call",
+	"<member> belongs to a running cluster, whose leader has not contacted this member", "check that it is declared (rusdctl member declare) and reachable")
+
+START_SECTION("The listed members, with `auto`")
+START_REASON(COMPARING, "comparing", WAIT, "A member has data, and the archive is being read",
+	"<member> has data but no leader; comparing it with the archive", "")
+START_REASON(ARCHIVE_NEWEST, "archive-newest", BLOCK, "The archive is ahead of all members that respond",
+	"the archive has the newest known copy, and <member> has data but no leader", "start the other members; if a majority is lost for good, " USE_ARCHIVE)
+START_REASON(NO_LEADER, "no-leader", BLOCK, "That member has the newest known copy", "<member> has data but no leader",
+	"start the other members; if member add has just added this one, start it with --initial-cluster-state=existing; if a majority is lost for good, run rusdctl force-new-cluster on <member>")
+START_REASON(PEER_REMOVED, "peer-removed", BLOCK, "A removed member has kept its data", "<member> has data from an earlier cluster",
+	"start that cluster, restore a backup, or run rusdctl set-aside on that member")
+START_REASON(MISMATCH, "mismatch", BLOCK, "A member has an unexpected name or token",
+	"<member> responds with another --name or --initial-cluster-token", "compare the flags of both members")
+START_REASON(MIXED_MODES, "mixed-modes", BLOCK, "An empty member has `new`", "<member> runs with --initial-cluster-state=new", "use auto on all members")
+START_REASON(SILENT, "silent", BLOCK, "A probe has no answer", "<member> does not respond (<detail>)", "start that member, or check DNS, firewall and certificates")
+START_REASON(HALF_JOINED, "half-joined", BLOCK, "Only a member without a complete store is left",
+	"<member> lost its cluster before it had a complete copy", ADVICE_SET_ASIDE)
+START_REASON(PEER_FORBIDS, "peer-forbids", BLOCK, "A member's flags forbid an empty cluster",
+	"<member> has --allow-bootstrap=false or a recovery target", "restore a backup, or remove the flag to start an empty cluster")
+START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a restore that the seed cannot make",
+	"<member> has an archive to restore, but this member has none", "give all members the same --archive-remote and --restore-from-archive")
+
+START_SECTION("The listed members, with `new`")
+START_REASON(RAN_BEFORE, "ran-before", REFUSE, "The cluster knows that this member has run",
+	"member <detail> has already been bootstrapped, but its data is missing", "mount its volume, or remove and re-add the member")
+START_REASON(LATE_FOUNDER, "late-founder", BOOTSTRAP, "The cluster runs and expects this member, or half of it calls", "the other initial members have started", "")
+START_REASON(PEER_HAS_DATA, "peer-has-data", REFUSE, "A member has other data, and the same token", HAS_NO_DATA "but <member> has the data of an earlier cluster",
+	CHECK_VOLUME ", or restore the same backup here, or join that cluster with member add and --initial-cluster-state=existing" OR_BOOTSTRAP)
+START_REASON(REINSTALL, "reinstall", BLOCK, "A member has data, and another token",
+	HAS_NO_DATA "but <member> has the data of an earlier cluster with another --initial-cluster-token", "correct the token, or run rusdctl set-aside on that member" OR_BOOTSTRAP)
+START_REASON(SOURCE_SILENT, "source-silent", BLOCK, "A member has shown data since this start",
+	"the member at <member> has data and connects to this member, or has shown data before, but does not respond", "start that member, or make it reachable" OR_BOOTSTRAP)
+START_REASON(STALLED, "stalled", BLOCK, "A probe stalls; ends after 30 s if a majority is empty",
+	"the member at <member> accepts connections and may have data, but does not respond", "start the other members")
+
+START_SECTION("Signs, settings and the archive")
+START_REASON(LOOKING, "looking", WAIT, "The first probes, or a member's look at its archive, are in progress", "looking for the members of --initial-cluster", "")
+START_REASON(PEER_ETCD, "peer-etcd", REFUSE, "A listed member is etcd, or waits for a takeover", "<member> has etcd's data, but this one is empty",
+	"check --data-dir, or remove this member in etcd first; a takeover needs the data of all members, and rusd cannot join etcd")
+START_REASON(PEER_SIGN, "peer-sign", REFUSE, "A listed member refuses for a reason below", "<member> has seen a sign of an earlier cluster", "its server log says which, and what to do")
+START_REASON(REMOVED, "removed", BLOCK, "Only this removed member has data", "this member was removed, and no other has data",
+	"restore a backup or this member's directory (doc/disaster-recovery.md); to start an empty cluster, " ADVICE_SET_ASIDE)
+START_REASON(FORBIDDEN, "forbidden", REFUSE, "`--allow-bootstrap=false`, and nothing is to be restored", HAS_NO_DATA "and --allow-bootstrap=false forbids an empty cluster",
+	"check that its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all members are lost")
+START_REASON(SIGN_BEFORE_RESTORE, "sign-before-restore", BLOCK, "One of the next two, with `--restore-from-archive`",
+	HAS_NO_DATA "but has seen an earlier cluster that may be ahead of the archive: <member> has connected to it or responded",
+	"start that cluster and rejoin it; if it is lost, stop this member, and remove its file earlier-cluster")
+START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has shown data",
+	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster and rejoin it" OR_BOOTSTRAP)
+START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is silent or unknown",
+	HAS_NO_DATA "but has seen an earlier cluster at a previous start, or in a leader's call, and <member> has not responded as empty since", CHECK_VOLUME ", or start that cluster and rejoin it" OR_BOOTSTRAP)
+START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote", "")
+START_REASON(ARCHIVE_FAULT, "archive-fault", REFUSE, "The archive is unreadable, or a restore has failed", HAS_NO_DATA "and <detail>", "correct the flags, or repair the archive")
+START_REASON(NO_BACKUP, "no-backup", BLOCK, "A recovery target is set, but nothing can be restored",
+	"--restore-to-time or --restore-to-revision cannot be met, because <detail>", "correct --archive-remote and --initial-cluster-token, or remove the target")
+START_REASON(ARCHIVE_IN_USE, "archive-in-use", REFUSE, "The archive has data that is not to be restored", HAS_NO_DATA "but <detail>", CHECK_VOLUME OR_BOOTSTRAP)
+START_REASON(WILL_RESTORE, "will-restore", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> is restoring --archive-remote", "")
+START_REASON(RESTORE, "restore", RESTORE, "The seed has a backup, and has found all members empty twice", "all members are empty: <seed> is restoring --archive-remote", "")
+START_REASON(WILL_BOOTSTRAP, "will-bootstrap", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> will bootstrap the cluster", "")
+START_REASON(BOOTSTRAP, "bootstrap", BOOTSTRAP, "No other row applies", "starting an empty cluster", "")
+
+START_SECTION("`rusdctl force-new-cluster`")
+START_REASON(FORCE_EXPIRED, "force-expired", REFUSE, "The request is older than 10 minutes",
+	"the request has expired, and the cluster may have recovered since", "if it has not, run the command again")
+START_REASON(FORCE_REMOVED, "force-removed", REFUSE, "This member was removed", "this member was removed from its cluster", "use another member, or restore from this member's directory")
+START_REASON(FORCE_HAS_LEADER, "force-has-leader", REFUSE, "This member or another knows a leader", "member <member> has a leader", "repair or replace the members that cannot reach it")
+START_REASON(FORCE_STALLED, "force-stalled", REFUSE, "A member's best outcome is stalled", "member <member> accepts connections but does not respond", "wait for it, or stop it")
+START_REASON(FORCE_REJECTED, "force-rejected", REFUSE, "A member's best outcome is rejected", "member <member> is running, but the connection is rejected (<detail>)",
+	"correct the peer certificates or secret, or stop what listens at its URL")
+START_REASON(FORCE_MAJORITY, "force-majority", REFUSE, "A majority has its data and responds", "a majority of the voters is running", "their server logs show why they elect no leader")
+START_REASON(FORCE_ARCHIVE, "force-archive", REFUSE, "The archive is ahead of all members that respond", "the archive has later writes than this member",
+	USE_ARCHIVE "; to discard those writes, start this member once with --force-new-cluster")
+START_REASON(FORCE_BEHIND, "force-behind", REFUSE, "Another member has the newest copy", "member <member> has a newer Raft log", "run the command there")
+START_REASON(FORCE_TIE, "force-tie", REFUSE, "An equal copy wins the tie", "member <member> has the same Raft log and a lower ID", "run the command there")
+START_REASON(FORCE_PROBING, "force-probing", WAIT, "A member is silent, for up to four election timeouts", "member <member> may only be starting", "")
+START_REASON(FORCE, "force", FORCE, "No other row applies", "forcing a new cluster", "")
+
+#undef HAS_NO_DATA
+#undef CHECK_VOLUME
+#undef OR_BOOTSTRAP
+#undef USE_ARCHIVE
+#undef START_SECTION
+#undef START_REASON

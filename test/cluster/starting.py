@@ -1,0 +1,155 @@
+"""A refusal lasts as long as its evidence, and a request is met exactly (doc/starting.md).
+
+test/cluster/starting.py
+"""
+import os
+import signal
+import socket
+
+import pytest
+
+from auto import Pods, lose_volume, waits
+from certs import Authority
+from cluster import TIMERS_MS
+from node import PATIENCE, wait_until
+from ownership import peer_url, refuses_to_start
+from recovery import RESTORE, content, site, started, top  # noqa: F401
+
+pytestmark = pytest.mark.slow
+
+
+def test_rejected_certificate_prevents_forcing(options):
+    with Pods(options, 3, scheme="https", election_ms=TIMERS_MS) as pods:
+        def flags(name):
+            authority = Authority(pods.directory, name)
+            cert, key = authority.issue(name + "-peer", ip="127.0.0.1")
+            return ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
+        old, renewed = flags("old"), pods.all[2]
+        for m in pods.all:
+            m.flags += old
+        pods.begin(3)
+        renewed.stop()
+        renewed.flags += flags("new")
+        pods.must("force-new-cluster", "--data-dir", renewed.data)
+        pods.launch(renewed)
+        renewed.tells("refused rusdctl force-new-cluster", "the member is forced")
+        assert renewed.logged("#force-rejected")
+
+
+def test_reinstalled_in_turn(options):
+    """No member exits, as etcd's TestInPlaceRecovery requires."""
+    with Pods(options, 3, flags=[]) as pods:
+        pods.begin(3)
+        pods.must("put", "old", "x")
+        for m in pods.all:
+            lose_volume(m)
+            m.flags.append("--initial-cluster-token=second")
+            pods.launch(m)
+            if m is not pods.all[2]:
+                m.tells("#reinstall", "it does not wait for the old members")
+        pods.settle()
+        assert pods.must("get", "old") == ""
+
+
+def test_stored_sign_ends_with_its_source(options):
+    with Pods(options, 2, flags=[]) as pods:
+        alone, founder = pods.all
+        pods.begin(1)
+        pods.size = 2
+        refuses_to_start(pods, founder, "#peer-has-data")
+        lose_volume(alone)
+        refuses_to_start(pods, founder, peer_url(alone) + " has not responded as empty")
+        pods.launch(alone)
+        wait_until(lambda: alone.of_kind("peer"), "the emptied member runs")
+        pods.launch(founder)
+        pods.settle()
+
+
+def test_stalled_founder(options):
+    with Pods(options, 3, flags=[], election_ms=TIMERS_MS) as pods, socket.create_server(("127.0.0.1", pods.all[2].peer), backlog=1000):
+        pods.launch(*pods.all[:2])
+        pods.all[0].tells("#stalled", "it does not wait at first")
+        wait_until(lambda: pods.poll("put", "k", "v", at=pods.all[:1]).returncode == 0, "the majority serves", 30 + 2 * PATIENCE, every=1)
+
+
+def test_target_without_backup(site):  # noqa: F811
+    pods = site(1, RESTORE, "--restore-to-revision=5")
+    pods.seed.order_bootstrap()
+    pods.launch(pods.seed)
+    waits(pods.seed, "#no-backup")
+
+
+def test_slow_archive_gives_no_advice(site):  # noqa: F811
+    pods = started(site, RESTORE)
+    pods.save(b"key-kept")
+    pods.lose_all()
+    pods.hold(".")
+    pods.launch(pods.seed)
+    waits(pods.seed, "#reading")
+    pods.hold()
+    pods.settle()
+    assert pods.state()[0] == [b"key-kept"] and not pods.seed.logged("rusdctl bootstrap")
+
+
+def leave_stale_survivor(pods, archive):
+    stale = pods.all[2]
+    pods.lead("m0")
+    stale.stop()
+    assert pods.ctl("put", "key-later", "x", at=pods.all[:1]).returncode == 0
+    wait_until(lambda: list(archive.rglob("*.db")) and any(b"key-later" in content(path) for path in archive.rglob("*.part")), "the key is archived", every=0.1)
+    for m in pods.all[:2]:
+        lose_volume(m)
+    pods.launch(*pods.all)
+    waits(pods.all[0], "#archive-newest")
+    pods.refuses("#force-archive", "force-new-cluster", "--data-dir", stale.data)
+    return stale
+
+
+def test_survivor_behind_remote_archive(site):  # noqa: F811
+    pods = started(site, RESTORE, count=3)
+    stale = leave_stale_survivor(pods, pods.archive)
+    stale.stop()
+    pods.drop_incomplete()
+    pods.must("set-aside", "--data-dir", stale.data)
+    pods.launch(stale)
+    pods.settle()
+    assert pods.state()[0] == [b"key-later"]
+
+
+def test_survivor_behind_archive_dir(options, top):  # noqa: F811
+    with Pods(options, 3, election_ms=TIMERS_MS) as pods:
+        for m in pods.all:
+            m.flags += ["--archive-dir=%s" % top, "--archive-timeout=1s", "--backup-interval=1h"]
+        pods.begin(3)
+        leave_stale_survivor(pods, top)
+
+
+def test_hanging_archive_does_not_prevent_forcing(site):  # noqa: F811
+    pods = started(site, count=2)
+    pods.hold(".")
+    lose_volume(pods.all[1])
+    pods.must("force-new-cluster", "--data-dir", pods.seed.data)
+    pods.hold()
+    assert pods.seed.logged("could not check whether the archive has later writes")
+
+
+def test_stopping_cluster_adds_no_member(site):  # noqa: F811
+    """[membership-14]"""
+    pods = started(site, RESTORE, "--shutdown-quorum-wait=12s", count=3)
+    pods.save(b"key-kept")
+    pods.lead("m1")
+    lose_volume(pods.seed)
+    for m in pods.all[1:]:
+        os.kill(m.pid, signal.SIGTERM)
+    for m in pods.all[1:]:
+        m.tells("delaying the shutdown", "it stops at once")
+    pods.launch(pods.seed)
+    for m in pods.all[1:]:
+        m.wait()
+    assert not pods.seed.logged("joining a cluster")
+    for m in pods.all[1:]:
+        lose_volume(m)
+    pods.drop_incomplete()
+    pods.launch(*pods.all[1:])
+    pods.settle()
+    assert pods.state()[0] == [b"key-kept"]

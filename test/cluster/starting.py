@@ -65,6 +65,18 @@ def test_stored_sign_ends_with_its_source(options):
         pods.settle()
 
 
+def test_silent_member_of_a_known_cluster(options):
+    with Pods(options, 3, flags=[]) as pods:
+        first, second, silent = pods.all
+        pods.begin(3)
+        silent.stop()
+        lose_volume(first)
+        refuses_to_start(pods, first, "#ran-before")
+        lose_volume(second)
+        pods.launch(second)
+        refuses_to_start(pods, first, peer_url(silent) + " has not responded as empty")
+
+
 def test_stalled_founder(options):
     with Pods(options, 3, flags=[], election_ms=TIMERS_MS) as pods, socket.create_server(("127.0.0.1", pods.all[2].peer), backlog=1000):
         pods.launch(*pods.all[:2])

@@ -181,7 +181,7 @@ follow_force_advice(StartFacts *f, StartDecision d)
 	else if (d.reason == REASON_FORCE_STALLED || d.reason == REASON_FORCE_REJECTED)
 		f->peers[d.peer].state = PEER_CLOSED;
 	else if (d.reason == REASON_FORCE_BEHIND || d.reason == REASON_FORCE_TIE ||
-			 d.reason == REASON_NO_LEADER)
+			 d.reason == REASON_NO_LEADER || d.reason == REASON_NOT_COMPARED)
 	{
 		/* The named member must accept the command. */
 		f->mode = MODE_FORCE;

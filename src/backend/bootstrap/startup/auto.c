@@ -236,6 +236,7 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 			break;
 		if (action == START_REFUSE && founder != NULL)
 		{
+			signs_store(candidate);
 			log_error("failed to bootstrap", LOG_TEXT("error", candidate->reason));
 			_exit(EXIT_STOP);
 		}

@@ -19,6 +19,8 @@
 #define OTHER_ROUND_NS (2 * SECOND_NS)
 /* With "new", a stalled member that has never shown data delays a majority for this long. */
 #define STALLED_NS (30 * SECOND_NS)
+/* Founders that remember each other, and exit and restart, must stay long enough to meet. */
+#define MEETING_NS (10 * SECOND_NS)
 
 /* A leader repeats its probe well within this time, even if other members are slow to respond. */
 static uint64_t
@@ -189,7 +191,9 @@ candidate_take_sighting(Candidate *c, const Sighting *seen, uint64_t now_ns)
 	CandidatePeer *peer = &c->peers[c->next];
 	PeerState state = classify_sighting(c, seen);
 	bool is_listed = c->next < c->facts.listed;
-	bool has_released = !is_listed && seen->standing == STANDING_ABSENT && report->leader_id != 0;
+	/* A restore would fork that cluster, and take over its archive. */
+	bool has_released = !is_listed && !c->facts.restores && seen->standing == STANDING_ABSENT &&
+						report->leader_id != 0;
 
 	c->has_changed |= is_listed && (facts->state != state || facts->id != report->member_id);
 	*facts =
@@ -241,11 +245,18 @@ candidate_step(Candidate *c, uint64_t now_ns)
 		f->call = LEADER_SILENT;
 	f->has_round = true;
 	f->is_confirmed = now_ns >= c->listen_ns && (!c->has_changed || FAULT(auto_one_round));
+	if (f->mode == MODE_NEW)
+		f->is_confirmed = now_ns - c->begun_ns >= MEETING_NS;
 	f->is_overdue = now_ns - c->begun_ns >= STALLED_NS;
 	c->round_ns = now_ns + (f->is_seed && !sees_data ? SEED_ROUND_NS : OTHER_ROUND_NS);
 	c->next = 0;
 	c->has_changed = false;
-	return candidate_decide(c, now_ns);
+	(void) candidate_decide(c, now_ns);
+	/* The listed cluster has run, so its silent members may have data too. */
+	for (int i = 0; i < f->listed && c->decision.reason == REASON_RAN_BEFORE; i++)
+		if (f->peers[i].state < PEER_SELF)
+			f->peers[i].sign = SIGN_SEEN;
+	return c->decision.action;
 }
 
 /*

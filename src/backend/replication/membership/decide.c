@@ -182,6 +182,8 @@ decide_auto(const StartFacts *f)
 		PEER_RULE(listed_in(f, PRESENT), SILENT);
 		if (f->archive == ARCHIVE_UNREAD)
 			return DECISION(COMPARING, newest);
+		if (f->archive == ARCHIVE_FAULTY && f->archived_index == 0)
+			return DECISION(NOT_COMPARED, newest);
 		return f->archived_index > f->peers[newest].last_index ? DECISION(ARCHIVE_NEWEST, newest)
 															   : DECISION(NO_LEADER, newest);
 	}
@@ -219,6 +221,8 @@ decide_new(const StartFacts *f)
 	PEER_RULE(sign_among(f, 0, f->listed, SIGN_SEEN), SOURCE_SILENT);
 	if (!f->is_overdue || !majority_is_empty(f))
 		PEER_RULE(listed_in(f, IS(STALLED)), STALLED);
+	if (!f->is_confirmed)
+		PEER_RULE(sign_among(f, 0, f->listed, SIGN_STORED), LOOKING);
 	PEER_RULE(sign_among(f, 0, f->listed, SIGN_STORED), REMEMBERED);
 	return own;
 }

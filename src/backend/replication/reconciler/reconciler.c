@@ -89,13 +89,13 @@ force_probe(ForceCheck *check, const StoreMember *member, int place)
 	(void) snprintf(check->peers[place].name, PROBE_NAME_BYTES, "%s", member->name);
 	if (outcome == PROBE_ANSWERED)
 		*facts = force_peer_facts(&check->own, peer);
-	else if ((PeerState) outcome >= facts->state)
+	else if ((PeerState) outcome >= facts->state || outcome == PROBE_STALLED)
 	{
 		facts->state = (PeerState) outcome;
 		(void) snprintf(check->peers[place].error, sizeof(check->peers[place].error), "%.199s",
 						error);
 	}
-	/* A member that has answered, and now stalls, is still running. */
+	/* A member that has answered, and now rejects, is still running. */
 	return outcome >= PROBE_STALLED && facts->id == member->id &&
 		   (outcome != PROBE_ANSWERED || peer->history_id == check->own.history_id);
 }

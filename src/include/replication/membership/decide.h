@@ -108,7 +108,7 @@ typedef struct StartFacts
 	LeaderCall call;
 	bool has_rival;    /* a history other than the leader's is in reach */
 	bool has_round;    /* each peer has been probed */
-	bool is_confirmed; /* two rounds agree, and running members have had time to call */
+	bool is_confirmed; /* two rounds agree, and running members have had time to appear */
 	bool is_overdue;   /* the bounded wait for silent members is over */
 	bool has_majority; /* MODE_FORCE: of voters that run with their data */
 	int own;           /* MODE_FORCE: this member among the peers */

@@ -39,6 +39,9 @@ START_REASON(COMPARING, "comparing", WAIT, "A member has data, and the archive i
 	"<member> has data but no leader; comparing it with the archive", "")
 START_REASON(ARCHIVE_NEWEST, "archive-newest", BLOCK, "The archive is ahead of all members that respond",
 	"the archive has the newest known copy, and <member> has data but no leader", "start the other members; if a majority is lost for good, " USE_ARCHIVE)
+START_REASON(NOT_COMPARED, "not-compared", BLOCK, "A member has data, and the archive is unreadable",
+	"<member> has data but no leader, and the archive, which may be newer, cannot be read",
+	"start the other members, or repair the archive; if both are lost for good, run rusdctl force-new-cluster on <member>")
 START_REASON(NO_LEADER, "no-leader", BLOCK, "That member has the newest known copy", "<member> has data but no leader",
 	"start the other members; if member add has just added this one, start it with --initial-cluster-state=existing; if a majority is lost for good, run rusdctl force-new-cluster on <member>")
 START_REASON(PEER_REMOVED, "peer-removed", BLOCK, "A removed member has kept its data", "<member> has data from an earlier cluster",
@@ -48,7 +51,7 @@ START_REASON(MISMATCH, "mismatch", BLOCK, "A member has an unexpected name or to
 START_REASON(MIXED_MODES, "mixed-modes", BLOCK, "An empty member has `new`", "<member> runs with --initial-cluster-state=new", "use auto on all members")
 START_REASON(SILENT, "silent", BLOCK, "A probe has no answer", "<member> does not respond (<detail>)", "start that member, or check DNS, firewall and certificates")
 START_REASON(HALF_JOINED, "half-joined", BLOCK, "Only a member without a complete store is left",
-	"<member> lost its cluster before it had a complete copy", ADVICE_SET_ASIDE)
+	"<member> lost its cluster before it had a complete copy", "stop <member>, run rusdctl set-aside on that member, and start it again")
 START_REASON(PEER_FORBIDS, "peer-forbids", BLOCK, "A member's flags forbid an empty cluster",
 	"<member> has --allow-bootstrap=false or a recovery target", "restore a backup, or remove the flag to start an empty cluster")
 START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a restore that the seed cannot make",
@@ -81,7 +84,7 @@ START_REASON(SIGN_BEFORE_RESTORE, "sign-before-restore", BLOCK, "One of the next
 	"start that cluster and rejoin it; if it is lost, stop this member, and remove its file earlier-cluster")
 START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has shown data",
 	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster and rejoin it" OR_BOOTSTRAP)
-START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is silent or unknown",
+START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is unknown or silent; if listed, for 10 s",
 	HAS_NO_DATA "but has seen an earlier cluster at a previous start, or in a leader's call, and <member> has not responded as empty since", CHECK_VOLUME ", or start that cluster and rejoin it" OR_BOOTSTRAP)
 START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote", "")
 START_REASON(ARCHIVE_FAULT, "archive-fault", REFUSE, "The archive is unreadable, or a restore has failed", HAS_NO_DATA "and <detail>", "correct the flags, or repair the archive")

@@ -1,7 +1,7 @@
 /*
  * docs.c
  *	  Prints the references of doc/ that are made from lists: docs
- * parameters|errors|waitevents|metrics.
+ * parameters|errors|files|waitevents|metrics.
  *
  * A program of its own, so that the server needs no hidden option; run by test/lint/make-docs.
  *
@@ -9,9 +9,19 @@
  */
 #include "rusd.h"
 
+#include "base/activity/figures.h"
 #include "base/ipc/waitevent.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
+#include "etcdformat/etcdlog/etcdlog.h"
+#include "replication/history/awaited.h"
+#include "replication/history/fence.h"
+#include "replication/membership/olddata.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/wal/repair.h"
+#include "storage/wal/segment.h"
 
 typedef struct ErrorRow
 {
@@ -85,6 +95,19 @@ print_start_reasons(void)
 }
 
 static void
+print_files(void)
+{
+	printf("# Files in the data directory\n\nGenerated from "
+		   "`src/include/bootstrap/datadir/filelist.h` by `make docs`; do not edit.\n\n"
+		   "Names are relative to `DATA/member`. Before you copy or delete a file, read\n[Data "
+		   "directory](configuration.md#data-directory).\n\n"
+		   "| file | meaning | writer | lifetime |\n|---|---|---|---|\n");
+#define RUSD_FILE(name, rest, role, meaning, writer, lifetime)                                     \
+	printf("| `%s` | %s | %s | %s |\n", name rest, meaning, writer, lifetime);
+#include "bootstrap/datadir/filelist.h"
+}
+
+static void
 print_metrics(void)
 {
 	printf("# Metrics\n\nGenerated from `src/include/base/activity/metriclist.h` and "
@@ -123,13 +146,15 @@ main(int argc, char **argv)
 		print_start_reasons();
 	else if (strcmp(what, "errors") == 0)
 		print_errors();
+	else if (strcmp(what, "files") == 0)
+		print_files();
 	else if (strcmp(what, "waitevents") == 0)
 		print_wait_events();
 	else if (strcmp(what, "metrics") == 0)
 		print_metrics();
 	else
 	{
-		(void) fprintf(stderr, "usage: docs parameters|errors|waitevents|metrics\n");
+		(void) fprintf(stderr, "usage: docs parameters|errors|files|waitevents|metrics\n");
 		return 2;
 	}
 	return 0;

@@ -1,7 +1,7 @@
 # Checks of the sources, and the references made from lists.
 #
 #	make lint           all checks
-#	make docs           writes doc/{parameters,errors,waitevents,metrics,helm-values}.md and the dashboard
+#	make docs           writes doc/{parameters,errors,files,waitevents,metrics,helm-values}.md and the dashboard
 #	make format         clang-format on all sources
 #	make shape          figures of the source: sizes, names, assertions, circles of calls; two minutes
 #	make lint-update    writes the ratchets (allocations.txt, long-functions.txt) anew: review the diff

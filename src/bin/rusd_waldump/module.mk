@@ -1,5 +1,4 @@
 WALDUMP_OBJS :=
-WALDUMP_OBJS += src/bin/common/locate.o
 WALDUMP_OBJS += src/bin/common/jsontext.o
 WALDUMP_OBJS += src/bin/rusd_waldump/waldump.o
 WALDUMP_OBJS := $(addprefix $(BUILD)/fe/,$(WALDUMP_OBJS))

@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "../common/jsontext.h"
-#include "../common/locate.h"
 #include "base/format/entry.h"
 #include "base/format/follow.h"
 #include "base/format/walformat.h"
+#include "bootstrap/datadir/classify.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/scanner.h"
 
@@ -653,9 +653,12 @@ print_all(Dump *d)
 static int
 dump(const Options *options)
 {
-	Dump d = {.options = options, .fs = fs_os_open(folder_with_data(options->directory))};
+	Dump d = {.options = options};
 	ControlRecord control;
+	DirFacts facts;
 
+	(void) datadir_classify(options->directory, "", &facts);
+	d.fs = fs_os_open(facts.data->path);
 	if (d.fs == NULL)
 	{
 		fprintf(stderr, "rusd_waldump: %s: %s\n", options->directory, strerror(errno));

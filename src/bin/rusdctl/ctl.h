@@ -8,6 +8,7 @@
 #define RUSDCTL_CTL_H
 
 #include "admin.pb-c.h"
+#include "bootstrap/datadir/classify.h"
 #include "etcdformat/bolt/read.h"
 #include "rpc.h"
 #include "rpc.pb-c.h"
@@ -366,14 +367,9 @@ extern int program_end(Program *program, const char **error);
  */
 extern void offline_begin(const char *command, const char *log_level, const char *const *flags);
 
-typedef enum DataKind
-{
-	DATA_ETCD,
-	DATA_RUSD
-} DataKind;
-
-/* Whose data are in the directory?  Ends the program if it has neither. */
-extern DataKind data_kind(const char *directory);
+extern const DirFacts *data_facts(const char *directory);
+/* Does it have the data of etcd, rather than of rusd?  Ends the program if it has neither. */
+extern bool data_is_etcd(const char *directory);
 extern const char *data_etcd_file(const char *directory);
 /* `wal_dir` is the value of --wal-dir, or NULL if it was not given. */
 extern const char *data_etcd_log(const char *directory, const char *wal_dir);

@@ -517,7 +517,7 @@ run_defrag(int argc, char **argv)
 	expect_no_arguments(argc, "defrag");
 	if (data_dir != NULL)
 	{
-		if (data_kind(data_dir) == DATA_ETCD)
+		if (data_is_etcd(data_dir))
 			ctl_fail(EXIT_ERROR,
 					 "%s is an etcd data directory: use etcdutl defrag, or rusdctl import, which "
 					 "copies only live data",

@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../common/locate.h"
 #include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
 #include "replication/membership/force.h"
@@ -201,11 +200,11 @@ run_force_new_cluster(int argc, char **argv)
 	(void) argv;
 	if (argc != 0 || force_data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "force-new-cluster needs --data-dir, and no arguments");
-	if (data_kind(force_data_dir) != DATA_RUSD)
+	if (data_is_etcd(force_data_dir))
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory", force_data_dir);
 	/* If locks do not work, fail before there is a request to leave behind. */
 	(void) data_find_server(force_data_dir);
-	member_dir = folder_with_data(force_data_dir);
+	member_dir = data_facts(force_data_dir)->data->path;
 	path = ctl_printf("%s/" FORCE_FILE, member_dir);
 	(void) interrupt_fd();
 	file = create_request(member_dir, CONTROL_FILE, path);
@@ -238,14 +237,15 @@ Flag bootstrap_flags[] = {
 int
 run_bootstrap(int argc, char **argv)
 {
+	const DirFacts *facts;
 	const char *member_dir;
 
 	(void) argv;
 	if (argc != 0 || bootstrap_data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "bootstrap needs --data-dir, and no arguments");
-	member_dir = ctl_printf("%s/" MEMBER_FOLDER, bootstrap_data_dir);
-	if (access(ctl_printf("%s/" CONTROL_FILE, member_dir), F_OK) == 0 ||
-		access(ctl_printf("%s/" CONTROL_FILE, bootstrap_data_dir), F_OK) == 0)
+	facts = data_facts(bootstrap_data_dir);
+	member_dir = facts->member.path;
+	if (facts->member.has_control || facts->top.has_control)
 		ctl_fail(EXIT_ERROR, "%s has the data of a member, which starts without this command",
 				 bootstrap_data_dir);
 	/* The order must answer a refusal that the operator has seen. */

@@ -1,5 +1,4 @@
 RUSDCTL_OBJS :=
-RUSDCTL_OBJS += src/bin/common/locate.o
 RUSDCTL_OBJS += src/bin/common/jsontext.o
 RUSDCTL_OBJS += src/bin/rusdctl/activity.o
 RUSDCTL_OBJS += src/bin/rusdctl/user.o

@@ -15,7 +15,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../common/locate.h"
 #include "backup/restore/commands.h"
 #include "backup/takeover/takeover.h"
 #include "base/port/filelock.h"
@@ -111,18 +110,34 @@ data_etcd_log(const char *directory, const char *wal_dir)
 			   : fs_follow(AT_FDCWD, ctl_printf("%s/member/wal", directory), ctl_alloc(PATH_MAX));
 }
 
-DataKind
-data_kind(const char *directory)
+const DirFacts *
+data_facts(const char *directory)
 {
-	const char *folder = folder_with_data(directory);
+	DirFacts *facts = ctl_alloc(sizeof(*facts));
 
-	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
-	if (access(ctl_printf("%s/" VERSION_FILE_NAME, folder), F_OK) != 0 &&
-		access(data_etcd_file(directory), F_OK) == 0)
-		return DATA_ETCD;
-	if (access(ctl_printf("%s/" CONTROL_FILE, folder), F_OK) == 0)
-		return DATA_RUSD;
-	if (errno == ENOENT && access(directory, F_OK) == 0)
+	(void) datadir_classify(directory, "", facts);
+	return facts;
+}
+
+/* Unlike a start, reading needs only the database, whatever else is in the directory. */
+static bool
+has_etcd_database(const DirFacts *facts)
+{
+	return !facts->data->has_version && facts->kind != DIR_MEMBER &&
+		   access(data_etcd_file(facts->top.path), F_OK) == 0;
+}
+
+bool
+data_is_etcd(const char *directory)
+{
+	const DirFacts *facts = data_facts(directory);
+
+	if (has_etcd_database(facts))
+		return true;
+	if (facts->data->has_control && (facts->data->has_version || facts->data == &facts->top))
+		return false;
+	errno = facts->cause->error;
+	if (errno == 0 && access(directory, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: no rusd or etcd data found", directory);
 	ctl_fail(EXIT_ERROR, "%s: %s", directory, strerror(errno));
 }
@@ -170,8 +185,8 @@ data_find_server(const char *directory)
 static bool
 data_is_in_use(const char *directory)
 {
-	return data_kind(directory) == DATA_ETCD ? is_flocked(data_etcd_file(directory))
-											 : data_find_server(directory) != 0;
+	return data_is_etcd(directory) ? is_flocked(data_etcd_file(directory))
+								   : data_find_server(directory) != 0;
 }
 
 void
@@ -212,10 +227,11 @@ data_owning_db(const char *path)
 			return NULL;
 		(void) cut_suffix(directory, "/" MEMBER_FOLDER);
 	}
-	if (access(ctl_printf("%s/" VERSION_FILE_NAME, folder_with_data(directory)), F_OK) != 0)
+	if (!data_facts(directory)->data->has_version)
 		return NULL;
 	/* An etcd that was started here by mistake leaves an empty database. */
-	if (access(path, F_OK) == 0 && snapdb_examine_path(folder_with_data(directory)) != SNAPDB_OWN)
+	if (access(path, F_OK) == 0 &&
+		snapdb_examine_path(data_facts(directory)->data->path) != SNAPDB_OWN)
 	{
 		if (bolt_open(&file, path) != RUSD_OK || schema_newest_revision(&file) > 1)
 			ctl_fail(EXIT_ERROR,
@@ -234,7 +250,7 @@ data_export(const char *directory, int file)
 	int status = 0;
 	pid_t child;
 
-	if (data_kind(directory) != DATA_RUSD)
+	if (data_is_etcd(directory))
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use rusdctl import", directory);
 	data_check_stopped(directory);
 	fflush(stdout);
@@ -294,7 +310,7 @@ run_hashkv(int argc, char **argv)
 	else
 	{
 		data_check_stopped(data_dir);
-		if (data_kind(data_dir) == DATA_ETCD)
+		if (data_is_etcd(data_dir))
 		{
 			source.path = data_etcd_file(data_dir);
 			source.etcd_wal = data_etcd_log(data_dir, wal_dir);
@@ -441,7 +457,7 @@ look_at_etcd(Held *held)
 static void
 look_at_rusd(Held *held)
 {
-	const char *error = read_held_rusd(folder_with_data(data_dir), held);
+	const char *error = read_held_rusd(data_facts(data_dir)->data->path, held);
 
 	if (error != NULL)
 		ctl_fail(EXIT_ERROR, "%s", error);
@@ -455,7 +471,7 @@ run_inspect(int argc, char **argv)
 	(void) argv;
 	if (argc != 0 || data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "inspect needs --data-dir, and no arguments");
-	if (data_kind(data_dir) == DATA_ETCD)
+	if (data_is_etcd(data_dir))
 		look_at_etcd(&held);
 	else
 		look_at_rusd(&held);
@@ -499,8 +515,7 @@ static void
 print_set_aside(const char *path)
 {
 	const char *member = ctl_printf("%s/" MEMBER_FOLDER, path);
-	bool is_etcd = access(ctl_printf("%s/" VERSION_FILE_NAME, member), F_OK) != 0 &&
-				   access(data_etcd_file(path), F_OK) == 0;
+	bool is_etcd = has_etcd_database(data_facts(path));
 	char *wal = ctl_alloc(PATH_MAX);
 	char written[32] = "unknown";
 	time_t newest = 0;
@@ -651,7 +666,7 @@ run_undo_takeover(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "undo-takeover needs --data-dir, and no arguments");
 	/* A member that is still staged has never run. */
 	if (!discards_writes && member_has(SNAP_FOLDER "/" DATADIR_ETCD_OLD) &&
-		!member_has("takeover/" VERSION_FILE_NAME) && !member_has(DATADIR_UNDOING) &&
+		!member_has(DATADIR_TAKEOVER "/" VERSION_FILE_NAME) && !member_has(DATADIR_UNDOING) &&
 		may_have_writes())
 		ctl_fail(EXIT_ERROR,
 				 "%s: rusd may have acknowledged writes since the takeover: to keep them, use "

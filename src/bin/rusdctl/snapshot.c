@@ -8,15 +8,14 @@
 
 #include <fcntl.h>
 #include <libgen.h>
-#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "backup/restore/commands.h"
-#include "backup/restore/target.h"
 #include "base/port/crc32c.h"
+#include "base/port/filelock.h"
 #include "base/port/scratch.h"
 #include "base/utils/progress.h"
 #include "base/utils/units.h"
@@ -361,6 +360,7 @@ static int
 run_restore(int argc, char **argv)
 {
 	const char *path = argv[0];
+	DirFacts facts;
 	BoltFile file;
 
 	if (argc > 1 || (argc == 0 && archive == NULL && remote_archive == NULL))
@@ -372,7 +372,8 @@ run_restore(int argc, char **argv)
 	if ((to_revision > 0 || to_time != NULL) && archive == NULL && remote_archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
 	/* The restore itself refuses any other directory that is not free. */
-	if (skip_existing && target_examine(restore_target()) == TARGET_MEMBER)
+	if (skip_existing && datadir_classify(restore_target(), "", &facts) == DIR_MEMBER &&
+		facts.data->has_version && datadir_read_member(&facts) == DIR_MEMBER)
 	{
 		printf("Nothing restored: %s already has a member\n", restore_target());
 		return 0;
@@ -445,7 +446,7 @@ run_import(int argc, char **argv)
 	if (argc != 0 || from_data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "import needs --from-data-dir, and no arguments");
 	check_numbers();
-	if (data_kind(from_data_dir) == DATA_RUSD)
+	if (!data_is_etcd(from_data_dir))
 		ctl_fail(EXIT_ERROR, "%s is already a rusd data directory: start rusd on it",
 				 from_data_dir);
 	data_check_stopped(from_data_dir);
@@ -505,7 +506,7 @@ snapshot_begin(const char *path)
 	if (save.fd < 0)
 		fail_writing(part);
 	/* Another process may be saving into this file, or have completed and renamed it meanwhile. */
-	lock_error = flock(save.fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+	lock_error = file_lock_open(save.fd, true, 0) == FILE_LOCK_FREE ? 0 : errno;
 	if (lock_error == EWOULDBLOCK || fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 ||
 		ours.st_dev != there.st_dev || ours.st_ino != there.st_ino)
 		ctl_fail(EXIT_ERROR, "%s: another save to this file is in progress", part);

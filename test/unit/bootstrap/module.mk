@@ -1,3 +1,4 @@
+UNIT_TESTS += test_classify
 UNIT_TESTS += test_force
 test_force_EXTRA := test/sim/simdisk.o
 UNIT_TESTS += test_sizing

@@ -9,22 +9,22 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <libgen.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "backup/restore/commands.h"
 #include "backup/restore/restore.h"
 #include "backup/restore/spill.h"
-#include "backup/restore/target.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
+#include "base/port/filelock.h"
 #include "base/port/largestatic.h"
 #include "base/port/scratch.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/discovery.h"
@@ -52,21 +52,24 @@
 static bool
 restore_is_free(void)
 {
-	TargetKind kind = target_examine(config.data_dir);
+	DirFacts facts;
+	DirKind kind = datadir_classify(config.data_dir, "", &facts);
 
-	if (kind == TARGET_UNREADABLE)
+	if (kind == DIR_MEMBER)
+		kind = datadir_read_member(&facts);
+	if (kind == DIR_UNREADABLE)
 		log_error("could not read the data directory, which may hold a member",
 				  LOG_TEXT("path", config.data_dir), LOG_ERRNO(errno));
-	else if (kind == TARGET_UNELECTED)
+	else if (kind == DIR_UNELECTED)
 		log_error(
 			"the data directory is not empty: its member has never seen a leader; run rusdctl "
 			"set-aside, then restore again",
 			LOG_TEXT("path", config.data_dir));
-	else if (kind != TARGET_FREE)
+	else if (!facts.is_replaceable)
 		log_error("the data directory is not empty: restore elsewhere, or run rusdctl set-aside, "
 				  "which keeps its data",
 				  LOG_TEXT("path", config.data_dir), LOG_TEXT("file", MEMBER_FOLDER));
-	return kind == TARGET_FREE;
+	return facts.is_replaceable;
 }
 
 /*
@@ -77,20 +80,16 @@ static bool
 restore_lock_out_server(const char *member)
 {
 	char path[PATH_MAX + sizeof("/" DATADIR_LOCK_FILE)];
-	int file;
+	FileLock result;
 
 	(void) snprintf(path, sizeof(path), "%s/" DATADIR_LOCK_FILE, member);
-	file = open(path, O_RDWR | O_CLOEXEC);
-	if (file < 0 ? errno == ENOENT : flock(file, LOCK_EX | LOCK_NB) == 0)
-		return true;
-	if (errno == EWOULDBLOCK)
+	result = file_lock(path, true, 0, &(int){0});
+	if (result == FILE_LOCK_BUSY)
 		log_error("the data directory is in use: stop its member first", LOG_TEXT("path", member));
-	else
+	if (result == FILE_LOCK_UNKNOWN)
 		log_error("could not determine whether the data directory is in use",
 				  LOG_TEXT("path", path), LOG_ERRNO(errno));
-	if (file >= 0)
-		close(file);
-	return false;
+	return result == FILE_LOCK_FREE;
 }
 
 /* Removes the files of a start that never got data, so that no server accepts a partial restore. */
@@ -115,7 +114,7 @@ restore_open_folder(const char *path)
 	if (!directory_make(path))
 		return -1;
 	directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory >= 0 && flock(directory, LOCK_EX | LOCK_NB) == 0)
+	if (directory >= 0 && file_lock_open(directory, true, 0) == FILE_LOCK_FREE)
 	{
 		/* Another restore may have finished since the first check. */
 		if (!restore_is_free())
@@ -184,11 +183,16 @@ restore_fill_directory(const char *folder, RestorePlan *plan, ControlRecord *con
  * them.
  */
 static bool
-restore_end_process(const char *member, const char *folder, int restored, bool good)
+restore_end_process(const char *folder, int restored, bool good)
 {
+	DirFacts facts;
+
 	if (!good)
 		(void) unlinkat(restored, "../" VERSION_FILE_NAME, 0);
-	return directory_clear(folder) && (good || target_is_blank(member)) && rmdir(folder) == 0;
+	return directory_clear(folder) &&
+		   (good || (datadir_classify(config.data_dir, "", &facts) != DIR_UNREADABLE &&
+					 !facts.member.has_content)) &&
+		   rmdir(folder) == 0;
 }
 
 /* A start hook may look for the file before the member has run.  The first start refreshes it. */
@@ -262,7 +266,7 @@ restore(const char *path, RestorePlan *plan)
 	if (good)
 		report_restored(path, &control);
 	/* What was not there before goes again if it is empty. */
-	if (restore_end_process(member, folder, directory, good) && !good && !had_member &&
+	if (restore_end_process(folder, directory, good) && !good && !had_member &&
 		rmdir(member) == 0 && !was_there)
 		(void) rmdir(config.data_dir);
 	close(directory);

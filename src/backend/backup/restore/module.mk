@@ -9,4 +9,3 @@ SERVER_OBJS += src/backend/backup/restore/role.o
 SERVER_OBJS += src/backend/backup/restore/spill.o
 SERVER_OBJS += src/backend/backup/restore/sort.o
 SERVER_OBJS += src/backend/backup/restore/keys.o
-SERVER_OBJS += src/backend/backup/restore/target.o

@@ -30,9 +30,10 @@
 #define ABSTAIN_PAUSE_MS 5000
 /* Precedes the report of a member that cannot take part. */
 #define ABSTAINS_PREFIX "abstains\n"
-#define FINISHED                                                                                   \
-	"it has finished a takeover; if that was undone here, undo it on all members; if etcd had "    \
-	"removed this member, " REMOVED_ADVICE
+
+static const char peer_finished[] =
+	"it has finished a takeover; if that was undone here, undo it on all members; if etcd had "
+	"removed this member, " REMOVED_ADVICE;
 
 StaticAssert(DECISION_TEXT_BYTES <= PROBE_EXTRA_BYTES, "a decision fits into a response");
 StaticAssert(COPY_TEXT_BYTES <= PROBE_EXTRA_BYTES, "the hashes fit into a response");
@@ -165,7 +166,7 @@ probe_member(const EtcdMember *member, char error[PEER_ERROR_SIZE])
 static void
 note_wait(ReportCollector *collector, const EtcdMember *member, const char *why)
 {
-	if (collector->is_incomplete && strcmp(why, FINISHED) != 0)
+	if (collector->is_incomplete && why != peer_finished)
 		return;
 	collector->is_incomplete = true;
 	explain_wait(collector->reason, member, why);
@@ -242,7 +243,7 @@ take_response(ReportCollector *collector, uint32_t position, const ProbeReport *
 	if (has_finished(response) ||
 		(has_decided && collector->addresses.list != NULL &&
 		 !decision_find(response->extra, collector->etcd->member_id, &recorded)))
-		why = FINISHED;
+		why = peer_finished;
 	else if (has_decided)
 		return accept_decision(collector, response, decision);
 	else if (has_prefix(response->extra, ABSTAINS_PREFIX))
@@ -262,7 +263,7 @@ check_removed(ReportCollector *collector, const ProbeReport *response)
 	TakeoverReport report;
 
 	if (has_finished(response))
-		return FINISHED;
+		return peer_finished;
 	text += has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
 	if (!etcd_members_was_removed(&collector->etcd->members, response->member_id) ||
 		numbers_decode(text, &report, sizeof(report)) == NULL)

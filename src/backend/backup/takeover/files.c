@@ -19,6 +19,7 @@
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "etcdformat/etcdlog/etcdlog.h"
@@ -384,7 +385,7 @@ undo(TakeoverPaths *paths)
 
 	/* Without the fence, the WAL directory must be etcd's own, and otherwise it is the wrong one. */
 	if (!is_fenced &&
-		(!datadir_has_etcd_wal(AT_FDCWD, paths->wal) || !takeover_has(paths->snap, ETCD_DATABASE) ||
+		(!datadir_has_etcd_wal(paths->wal) || !takeover_has(paths->snap, ETCD_DATABASE) ||
 		 takeover_has(paths->member, CONTROL_FILE)))
 	{
 		log_error("found no takeover to undo: check --data-dir, and give --wal-dir if etcd used it",

@@ -18,8 +18,8 @@
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
-#include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/rlimits.h"
 #include "bootstrap/startup/sizing.h"
 #include "replication/consensus/consensus.h"
@@ -28,8 +28,6 @@
 #include "storage/wal/segment.h"
 #include "takeover_int.h"
 
-/* In the staging directory of a winner that must still wait for other members. */
-#define DECISION_FILE "decision"
 #define DECISION_FILE_BYTES (DECISION_TEXT_BYTES + ADDRESSES_TEXT_BYTES)
 /* The conversion keeps a temporary copy of the store, and a member starts with a few segments. */
 #define DATA_COPIES 2
@@ -39,55 +37,24 @@
 
 /* ---- the check at each start ---- */
 
-static bool
-has_etcd_data(const TakeoverPaths *paths)
-{
-	return (takeover_has(paths->snap, ETCD_DATABASE) &&
-			snapdb_examine_path(paths->member) != SNAPDB_OWN) ||
-		   takeover_has(paths->snap, DATADIR_ETCD_OLD) ||
-		   datadir_has_etcd_wal(AT_FDCWD, paths->wal);
-}
-
 TakeoverNeed
 takeover_check(void)
 {
 	TakeoverPaths paths;
+	DirFacts facts;
 
 	if (!takeover_paths(&paths) || !takeover_lock(&paths))
 		return TAKEOVER_REFUSED;
-	/* datadir_open() refuses this directory, and names its owner. */
-	if (faccessat(AT_FDCWD, paths.member, X_OK, AT_EACCESS) != 0 && errno == EACCES)
-		return TAKEOVER_NONE;
-	if (takeover_has(paths.member, DATADIR_UNDOING))
-	{
-		log_error("rusdctl undo-takeover did not finish in this directory: run it again",
-				  LOG_TEXT("path", config.data_dir));
-		return TAKEOVER_REFUSED;
-	}
-	if (takeover_has(config.data_dir, VERSION_FILE_NAME))
-		return TAKEOVER_NONE;
-	if (!bitnami_check_data_dir())
-		return TAKEOVER_REFUSED;
-	if (!takeover_is_staged(&paths))
-	{
-		bool has_version = takeover_has(paths.member, VERSION_FILE_NAME);
-
-		/* The takeover may have been killed before its last step. */
-		if (has_version && takeover_has(paths.member, TAKEOVER_STAGING) &&
-			takeover_is_fenced(&paths))
-			(void) takeover_remove_staging(&paths);
-		/* A member that was removed later may have set its control record aside. */
-		if (takeover_has(paths.member, CONTROL_FILE) ||
-			(has_version && takeover_is_fenced(&paths)) || !has_etcd_data(&paths))
-			return TAKEOVER_NONE;
-	}
-	if (config.take_over_etcd)
-		return bitnami_check_settings() ? TAKEOVER_DUE : TAKEOVER_REFUSED;
-	log_error("this is an etcd data directory: to convert it in place, start all members with "
-			  "--take-over-etcd or RUSD_TAKE_OVER_ETCD=true, or set take-over-etcd in the "
-			  "configuration file if there is one; rusdctl import makes a copy instead",
-			  LOG_TEXT("path", config.data_dir), LOG_TEXT("wal-dir", paths.wal));
-	return TAKEOVER_REFUSED;
+	if (datadir_classify(config.data_dir, config.wal_dir, &facts) == DIR_ETCD &&
+		config.take_over_etcd)
+		return bitnami_check_data_dir() && bitnami_check_settings() ? TAKEOVER_DUE
+																	: TAKEOVER_REFUSED;
+	/* The takeover may have been killed before its last step. */
+	if (facts.kind == DIR_MEMBER && facts.member.has_version &&
+		takeover_has(paths.member, TAKEOVER_STAGING) && takeover_is_fenced(&paths))
+		(void) takeover_remove_staging(&paths);
+	/* datadir_open() refuses the kinds that cannot start. */
+	return facts.is_legacy || bitnami_check_data_dir() ? TAKEOVER_NONE : TAKEOVER_REFUSED;
 }
 
 /* ---- etcd's directory ---- */
@@ -253,7 +220,7 @@ save_decision(FileOps *fs, const Decision *decision, const EtcdMembers *located)
 {
 	char *text = *LARGE_STATIC(char[DECISION_FILE_BYTES]);
 	char *urls;
-	int file = fs->open(fs, DECISION_FILE, O_RDWR | O_CREAT | O_TRUNC);
+	int file = fs->open(fs, DATADIR_DECISION, O_RDWR | O_CREAT | O_TRUNC);
 	int64_t result;
 
 	decision_encode(decision, text);
@@ -353,7 +320,7 @@ await_others(const TakeoverPaths *paths, EtcdDirectory *etcd)
 	ssize_t length;
 	int file;
 
-	(void) snprintf(path, sizeof(path), "%s/" DECISION_FILE, paths->staging);
+	(void) snprintf(path, sizeof(path), "%s/" DATADIR_DECISION, paths->staging);
 	file = open(path, O_RDONLY | O_CLOEXEC);
 	if (file < 0)
 		return errno == ENOENT || takeover_failed("could not open a file", path);

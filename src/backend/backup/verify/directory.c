@@ -12,50 +12,32 @@
 
 #include "backup/verify/verify.h"
 #include "base/port/filelock.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/segment.h"
 
 /* Versions that know this level keep wal/state. */
 #define VERSION_WITH_WAL_STATE 12
 
-static bool
-has_file(const char *parent, const char *name)
-{
-	char path[2 * PATH_MAX];
-
-	(void) snprintf(path, sizeof(path), "%s/%s", parent, name);
-	return access(path, F_OK) == 0;
-}
-
-/* Any of these files may be the one that is lost. */
-static bool
-has_member_files(const char *parent)
-{
-	return has_file(parent, VERSION_FILE_NAME) || has_file(parent, CONTROL_FILE) ||
-		   has_file(parent, WAL_STOP_NAME);
-}
-
 static Status
 find_member(Directory *directory, const char *wal_path)
 {
 	const char *path = directory->path;
-	char member[PATH_MAX];
+	DirFacts facts;
+	DirKind kind = datadir_classify(path, "", &facts);
 	struct stat st;
 
-	(void) snprintf(member, sizeof(member), "%s/" MEMBER_FOLDER, path);
 	if (stat(path, &st) != 0 || (S_ISDIR(st.st_mode) && access(path, X_OK) != 0))
 		return report_error(path, "%s", strerror(errno));
 	if (!S_ISDIR(st.st_mode))
 		return report_error(path, "not a directory: for a backup, use rusdctl snapshot status");
-	if (access(member, X_OK) != 0 && errno == EACCES)
-		return report_error(member, "%s", strerror(errno));
+	if (kind == DIR_UNREADABLE && !facts.data->has_rusd_files)
+		return report_error(facts.cause->path, "%s", strerror(facts.cause->error));
 	if (*wal_path != '\0' && access(wal_path, F_OK) != 0)
 		return report_error(wal_path, "%s", strerror(errno));
-	if (has_member_files(member))
-		return view_open(&directory->view, member, wal_path);
-	if (has_member_files(path))
-		return view_open(&directory->view, path, wal_path);
-	if (has_file(member, SNAP_FOLDER "/db"))
+	if (facts.data->has_rusd_files)
+		return view_open(&directory->view, facts.data->path, wal_path);
+	if (kind == DIR_ETCD)
 		return report_error(path, "this is an etcd data directory: use etcd's tools");
 	return report_error(path, "no rusd data found");
 }

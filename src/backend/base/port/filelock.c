@@ -16,10 +16,24 @@
 #define RETRY_MS 10
 
 FileLock
+file_lock_open(int file, bool is_exclusive, int wait_ms)
+{
+	for (int waited = 0; flock(file, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0;
+		 waited += RETRY_MS)
+	{
+		if (errno != EWOULDBLOCK || waited >= wait_ms)
+			return errno == EWOULDBLOCK ? FILE_LOCK_BUSY : FILE_LOCK_UNKNOWN;
+		(void) poll(NULL, 0, RETRY_MS);
+	}
+	return FILE_LOCK_FREE;
+}
+
+FileLock
 file_lock(const char *path, bool is_exclusive, int wait_ms, int *file)
 {
 	/* Without O_NONBLOCK, open() would wait for a writer if the file is a pipe. */
 	const int flags = O_CLOEXEC | O_NONBLOCK;
+	FileLock result;
 
 	/* NFS emulates flock() by a record lock, so an exclusive one needs a writable descriptor. */
 	*file = is_exclusive ? open(path, O_RDWR | flags) : -1;
@@ -27,19 +41,14 @@ file_lock(const char *path, bool is_exclusive, int wait_ms, int *file)
 		*file = open(path, O_RDONLY | flags);
 	if (*file < 0)
 		return errno == ENOENT || errno == ENOTDIR ? FILE_LOCK_FREE : FILE_LOCK_UNKNOWN;
-	for (int waited = 0; flock(*file, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0;
-		 waited += RETRY_MS)
+	result = file_lock_open(*file, is_exclusive, wait_ms);
+	if (result != FILE_LOCK_FREE)
 	{
 		int error = errno;
 
-		if (error != EWOULDBLOCK || waited >= wait_ms)
-		{
-			close(*file);
-			*file = -1;
-			errno = error;
-			return error == EWOULDBLOCK ? FILE_LOCK_BUSY : FILE_LOCK_UNKNOWN;
-		}
-		(void) poll(NULL, 0, RETRY_MS);
+		close(*file);
+		*file = -1;
+		errno = error;
 	}
-	return FILE_LOCK_FREE;
+	return result;
 }

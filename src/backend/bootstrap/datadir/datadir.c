@@ -1,17 +1,14 @@
 /*
  * datadir.c
- *	  The data directory: what is in it, whether this program can use it, and its two locks.
+ *	  The data directory: whether this program can use it, and its two locks.
  *
  * src/backend/bootstrap/datadir/datadir.c
  */
 #include "rusd.h"
 
-#include <ctype.h>
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <poll.h>
-#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -19,23 +16,16 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "base/activity/figures.h"
 #include "base/format/entry.h"
-#include "base/format/walformat.h"
 #include "base/ipc/process.h"
+#include "base/port/filelock.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
-#include "etcdformat/etcdlog/etcdlog.h"
-#include "replication/history/awaited.h"
-#include "replication/history/fence.h"
-#include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
-#include "storage/wal/repair.h"
-#include "storage/wal/segment.h"
-#include "storage/wal/state.h"
 
 #define DATA_NAME_DIGITS 32
 
@@ -137,27 +127,13 @@ mark(int directory, const DataName *name)
 	return good;
 }
 
-/*
- * Returns false if the folder "member" has no data, but comes from a directory of an earlier version
- * that has them beside it.  The log says so.
- */
+/* In the legacy layout: logs an error if "member" comes from another data directory. */
 static bool
 dataname_check_member(int directory, const char *path)
 {
 	DataName own;
 	DataName members;
 
-	if (faccessat(directory, DATADIR_MEMBER_MARK, F_OK, 0) != 0 ||
-		faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
-		return true;
-	if (!version_file_is_known(directory, path))
-	{
-		log_error("directory \"member\" was copied without its data, which is in its original "
-				  "parent directory: run rusdctl set-aside here, then copy the whole original or "
-				  "restore a backup",
-				  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
-		return false;
-	}
 	/* Whoever has removed the lock file, or emptied it, still has his data. */
 	if (!read_name_of(directory, DATADIR_LOCK_FILE, &own) ||
 		!read_name_of(directory, DATADIR_MEMBER_MARK, &members) ||
@@ -186,204 +162,63 @@ dataname_check_member(int directory, const char *path)
 #define ZFS_MAGIC 0x2fc12fc1
 #define BCACHEFS_MAGIC 0xca451a4e
 
-typedef enum NameKind
-{
-	NAME_STRANGE, /* rusd does not know a file of this name */
-	NAME_KNOWN,   /* rusd knows this name, and no check needs it */
-	NAME_LOCK,    /* a start that was interrupted leaves this file empty */
-	NAME_LOG,     /* may be empty too, or the mount point of a disk for the log */
-	NAME_WRITTEN,
-	NAME_POSTGRES,
-	NAME_RESTORING,
-	NAME_SET_ASIDE,
-	NAME_KINDS
-} NameKind;
-
-static const struct
-{
-	const char *name;
-	NameKind kind;
-} known_names[] = {
-	{".", NAME_KNOWN},
-	{"..", NAME_KNOWN},
-	{"lost+found", NAME_KNOWN},
-	{VERSION_FILE_NAME, NAME_KNOWN},
-	{VERSION_FILE_NAME ".new", NAME_KNOWN},
-	{AWAITED_FILE, NAME_KNOWN},
-	{FIGURES_FILE, NAME_KNOWN},
-	{ORIGINAL_FILE, NAME_KNOWN},
-	{SCRUB_FILE, NAME_KNOWN},
-	{CORRUPT_FILE, NAME_KNOWN},
-	{FORCE_FILE, NAME_KNOWN},
-	{FORCE_FLAG_FILE, NAME_KNOWN},
-	{BOOTSTRAP_FILE, NAME_KNOWN},
-	{SIGN_FILE, NAME_KNOWN},
-	{DATADIR_RECOVERING, NAME_KNOWN},
-	{DATADIR_RECOVERED, NAME_KNOWN},
-	{"damaged", NAME_KNOWN},
-	{"fixtures", NAME_KNOWN},
-	{"inject", NAME_KNOWN},
-	{DATADIR_PID_FILE, NAME_LOCK},
-	{DATADIR_LOCK_FILE, NAME_LOCK},
-	{CONTROL_FILE, NAME_WRITTEN},
-	{CONTROL_FILE ".new", NAME_WRITTEN},
-	{WAL_FOLDER, NAME_LOG},
-	{WAL_FOLDER_NEW, NAME_KNOWN},
-	{WAL_FOLDER_OLD, NAME_KNOWN},
-	{INCOMING_FOLDER, NAME_WRITTEN},
-	{ARCHIVE_FOLDER, NAME_WRITTEN},
-	{MEMBER_FOLDER, NAME_KNOWN},
-	{SNAP_FOLDER, NAME_KNOWN},
-	{"PG_VERSION", NAME_POSTGRES},
-	{DATADIR_RESTORING, NAME_RESTORING},
+static const char *const refusals[DIR_UNREADABLE + 1] = {
+	[DIR_ETCD] = "this is an etcd data directory: to convert it in place, start all members with "
+				 "--take-over-etcd or RUSD_TAKE_OVER_ETCD=true, or set take-over-etcd in the "
+				 "configuration file if there is one; rusdctl import makes a copy instead",
+	[DIR_STRAY_ETCD] =
+		"this is an etcd data directory: use the directory that contains \"member\", with "
+		"--take-over-etcd, or convert it with rusdctl import --from-data-dir",
+	[DIR_UNDOING] = "rusdctl undo-takeover did not finish in this directory: run it again",
+	[DIR_SETTING_ASIDE] = "rusdctl set-aside did not finish in this directory: run it again",
+	[DIR_RESTORING] = "a restore into this directory did not finish: run it again",
+	[DIR_DETACHED] =
+		"directory \"member\" was copied without its data, which is in its original parent "
+		"directory: run rusdctl set-aside here, then copy the whole original or restore a backup",
+	[DIR_TWO_LAYOUTS] =
+		"found data both in directory \"member\" and, from an earlier version of rusd, next to it: "
+		"run rusdctl set-aside, which keeps and describes both, then restore the right one",
+	[DIR_POSTGRES] = "this is a PostgreSQL data directory: use a separate directory for rusd",
+	[DIR_UNVERSIONED] = "this directory has no RUSD_VERSION but contains a file name that rusd "
+						"uses: use a separate directory for rusd, or restore RUSD_VERSION",
+	[DIR_UNREADABLE] = "could not determine whether a file exists in the data or WAL directory",
 };
 
-typedef struct Findings
+static bool
+check_kind(const DirFacts *facts)
 {
-	char first[NAME_KINDS][NAME_MAX + 1]; /* one file name of each kind */
-	char denied[NAME_MAX + 1]; /* a file that this process has no right to read or to write */
-	uid_t owner;               /* user id of the owner of the file in denied */
-} Findings;
+	const char *refusal = refusals[facts->kind];
+	const DirListing *cause = facts->cause;
 
-static NameKind
-data_check_kind_of(const char *name)
-{
-	for (size_t i = 0; i < lengthof(known_names); i++)
-	{
-		if (strcmp(name, known_names[i].name) == 0)
-			return known_names[i].kind;
-	}
-	if (strncmp(name, FENCE_FILE_PREFIX, strlen(FENCE_FILE_PREFIX)) == 0 ||
-		strncmp(name, OLDDATA_PREFIX, strlen(OLDDATA_PREFIX)) == 0)
-		return NAME_KNOWN;
-	if (strncmp(name, DATADIR_SET_ASIDE, strlen(DATADIR_SET_ASIDE)) == 0)
-		return NAME_SET_ASIDE;
-	/* The names data.N and map.N.M. */
-	if ((strncmp(name, "data.", 5) == 0 && isdigit((unsigned char) name[5])) ||
-		(strncmp(name, "map.", 4) == 0 && isdigit((unsigned char) name[4])))
-		return NAME_WRITTEN;
-	return NAME_STRANGE;
+	if (facts->kind == DIR_UNREADABLE)
+		log_error(refusal, LOG_TEXT("path", cause->path), LOG_TEXT("wal-dir", config.wal_dir),
+				  LOG_ERRNO(cause->error));
+	else if (facts->kind == DIR_UNVERSIONED || facts->kind == DIR_DETACHED)
+		log_error(
+			refusal, LOG_TEXT("path", cause->path),
+			LOG_TEXT("file", facts->kind == DIR_DETACHED ? DATADIR_MEMBER_MARK : cause->written));
+	else if (refusal != NULL)
+		log_error(refusal, LOG_TEXT("path", cause->path), LOG_TEXT("wal-dir", config.wal_dir));
+	return refusal == NULL;
 }
 
-bool
-datadir_is_own(const char *name)
+/* A file that does not exist passes, and so does "". */
+static bool
+check_access(const char *path, const char *name)
 {
-	static const char *const shared[] = {"lost+found", "fixtures", MEMBER_FOLDER, WAL_FOLDER,
-										 SNAP_FOLDER};
-	NameKind kind = data_check_kind_of(name);
-
-	for (size_t i = 0; i < lengthof(shared); i++)
-		if (strcmp(name, shared[i]) == 0)
-			return false;
-	return kind != NAME_STRANGE && kind != NAME_POSTGRES && kind != NAME_SET_ASIDE;
-}
-
-static void
-data_check_look_at(int directory, const char *name, NameKind kind, Findings *found)
-{
+	bool is_itself = strcmp(name, ".") == 0;
+	char file[PATH_MAX + NAME_MAX + 1];
 	struct stat status;
 
-	if (kind != NAME_LOCK && kind != NAME_LOG && kind != NAME_WRITTEN)
-	{
-		if (found->first[kind][0] == '\0')
-			snprintf(found->first[kind], sizeof(found->first[kind]), "%s", name);
-		return;
-	}
-	if (fstatat(directory, name, &status, 0) != 0)
-		return;
-	if (kind == NAME_WRITTEN || (kind == NAME_LOCK && status.st_size > 0))
-		snprintf(found->first[NAME_WRITTEN], sizeof(found->first[NAME_WRITTEN]), "%s", name);
-	if (faccessat(directory, name, R_OK | W_OK, AT_EACCESS) == 0)
-		return;
-	snprintf(found->denied, sizeof(found->denied), "%s", name);
-	found->owner = status.st_uid;
-}
-
-static bool
-look_at_name(void *arg, int directory, const char *name)
-{
-	data_check_look_at(directory, name, data_check_kind_of(name), arg);
-	return true;
-}
-
-static bool
-data_check_look_at_log(void *arg, int directory, const char *name)
-{
-	if (datadir_is_of_log(name))
-		data_check_look_at(directory, name, NAME_WRITTEN, arg);
-	return true;
-}
-
-/* Stops at the first file of a log of etcd, and sets *arg then. */
-static bool
-is_no_log_of_etcd(void *arg, int folder, const char *name)
-{
-	const char *end = strrchr(name, '.');
-	bool *found = arg;
-
-	(void) folder;
-	*found = end != NULL && strcmp(end, ".wal") == 0 && !datadir_is_of_log(name) &&
-			 strcmp(name, ETCDLOG_FENCE) != 0;
-	return !*found;
-}
-
-bool
-datadir_has_etcd_wal(int at, const char *wal)
-{
-	bool has_log = false;
-
-	(void) fs_each(at, wal, is_no_log_of_etcd, &has_log);
-	return has_log;
-}
-
-/*
- * Finds out whether another program has written the files, or a restore that was not finished.  If
- * so, logs that and returns false.
- */
-static bool
-check_names(int directory, const char *path, const Findings *found)
-{
-	/*
-	 * Look for RUSD_VERSION only now, when the caller has listed the files.  Another process may be
-	 * making the directory at this moment, and writes RUSD_VERSION before the other files.
-	 */
-	if (version_file_is_known(directory, path))
+	(void) snprintf(file, sizeof(file), "%s/%s", path, is_itself ? "" : name);
+	if (*name == '\0' || stat(file, &status) != 0 ||
+		faccessat(AT_FDCWD, file, R_OK | W_OK | (is_itself ? X_OK : 0), AT_EACCESS) == 0)
 		return true;
-	if (found->first[NAME_RESTORING][0] != '\0')
-		log_error("a restore into this directory did not finish: run it again",
-				  LOG_TEXT("path", path));
-	else if (found->first[NAME_POSTGRES][0] != '\0')
-		log_error("this is a PostgreSQL data directory: use a separate directory for rusd",
-				  LOG_TEXT("path", path));
-	else if (found->first[NAME_WRITTEN][0] != '\0')
-		log_error("this directory has no RUSD_VERSION but contains a file name that rusd uses: use "
-				  "a separate directory for rusd, or restore RUSD_VERSION",
-				  LOG_TEXT("path", path), LOG_TEXT("file", found->first[NAME_WRITTEN]));
-	else
-		return true;
-	return false;
-}
-
-static bool
-check_access(int directory, const char *path, const Findings *found)
-{
-	struct stat status;
-
-	if (faccessat(directory, ".", R_OK | W_OK | X_OK, AT_EACCESS) != 0)
-	{
-		int error = errno;
-
-		(void) fstat(directory, &status);
-		log_error("cannot write to the data directory", LOG_TEXT("path", path), LOG_ERRNO(error),
-				  LOG_UNSIGNED("owner-id", status.st_uid), LOG_UNSIGNED("user-id", geteuid()));
-		return false;
-	}
-	if (found->denied[0] == '\0')
-		return true;
-	log_error("no permission to read and write a file in the data directory: check whether another "
-			  "user has run rusd here",
-			  LOG_TEXT("path", path), LOG_TEXT("file", found->denied),
-			  LOG_UNSIGNED("owner-id", found->owner), LOG_UNSIGNED("user-id", geteuid()));
+	log_error(is_itself ? "cannot write to the data directory"
+						: "no permission to read and write a file in the data directory: check "
+						  "whether another user has run rusd here",
+			  LOG_TEXT("path", path), LOG_TEXT("file", name), LOG_ERRNO(errno),
+			  LOG_UNSIGNED("owner-id", status.st_uid), LOG_UNSIGNED("user-id", geteuid()));
 	return false;
 }
 
@@ -429,90 +264,35 @@ danger_of_disk(int directory)
 }
 
 static void
-warn(int directory, const char *path, const Findings *found)
+warn(const DirListing *found)
 {
+	const char *path = found->path;
 	struct stat status;
 	char mode[8];
 
-	if (fstat(directory, &status) == 0 && (status.st_mode & 077) != 0)
+	if (stat(path, &status) == 0 && (status.st_mode & 077) != 0)
 	{
 		snprintf(mode, sizeof(mode), "%04o", status.st_mode & 07777);
 		log_warn("the data directory is accessible to other users: its mode should be 0700",
 				 LOG_TEXT("path", path), LOG_TEXT("mode", mode));
 	}
-	if (found->first[NAME_STRANGE][0] != '\0')
+	if (found->unknown[0] != '\0')
 		log_warn("found unrecognized files in the data directory", LOG_TEXT("path", path),
-				 LOG_TEXT("file", found->first[NAME_STRANGE]));
+				 LOG_TEXT("file", found->unknown));
 }
 
-static bool
-data_check_list_names(int directory, const char *path, Findings *found)
-{
-	if (fs_each(directory, ".", look_at_name, found))
-		return true;
-	log_error("could not list the data directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
-	return false;
-}
-
-/*
- * The first function is for a data directory, the second for the folder with its data.  They return
- * false if rusd cannot use it.  The log says why.
- */
-static bool
-datadir_check_top(int directory, const char *path)
-{
-	Findings found = {0};
-	Findings member = {0};
-
-	if (!data_check_list_names(directory, path, &found))
-		return false;
-	/*
-	 * rusd writes only into the folder "member", so other programs may use its names here.  But an
-	 * earlier version has left its data here if there is a control record.
-	 */
-	if (faccessat(directory, CONTROL_FILE, F_OK, 0) != 0)
-		found.first[NAME_WRITTEN][0] = '\0';
-	data_check_look_at(directory, MEMBER_FOLDER, NAME_WRITTEN, &member);
-	data_check_look_at(directory, DATADIR_PID_FILE, NAME_LOCK, &member);
-	if ((faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) != 0 &&
-		 !check_names(directory, path, &found)) ||
-		!check_access(directory, path, &member))
-		return false;
-	warn(directory, path, &found);
-	return true;
-}
-
-static bool
-datadir_check(int folder, const char *path)
+static void
+warn_about_data(int folder, const char *path)
 {
 	const char *danger = danger_of_disk(folder);
-	Findings found = {0};
-	bool has_database =
-		faccessat(folder, SNAPDB_FILE, F_OK, 0) == 0 && snapdb_examine_path(path) != SNAPDB_OWN;
 
-	if (!data_check_list_names(folder, path, &found))
-		return false;
-	(void) fs_each(folder, WAL_FOLDER, data_check_look_at_log, &found);
-	/* An etcd that was started on data of rusd has refused them, but has left a database there. */
-	if (faccessat(folder, CONTROL_FILE, F_OK, 0) != 0 &&
-		(has_database || datadir_has_etcd_wal(folder, WAL_FOLDER)))
-	{
-		log_error(
-			"this is an etcd data directory: use the directory that contains \"member\", with "
-			"--take-over-etcd, or convert it with rusdctl import --from-data-dir",
-			LOG_TEXT("path", path));
-		return false;
-	}
-	if (!check_names(folder, path, &found) || !check_access(folder, path, &found))
-		return false;
-	warn(folder, path, &found);
-	if (has_database || faccessat(folder, MEMBER_FOLDER "/" SNAPDB_FILE, F_OK, 0) == 0)
+	if ((faccessat(folder, SNAPDB_FILE, F_OK, 0) == 0 && snapdb_examine_path(path) != SNAPDB_OWN) ||
+		faccessat(folder, MEMBER_FOLDER "/" SNAPDB_FILE, F_OK, 0) == 0)
 		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
 				 "rusdctl snapshot restore and a new directory",
 				 LOG_TEXT("path", path));
 	if (danger != NULL)
 		log_warn(danger, LOG_TEXT("path", path));
-	return true;
 }
 
 /* ==== taking it ==== */
@@ -642,16 +422,12 @@ lock_shared(int directory, const char *path)
 		log_error("could not open postmaster.lock", LOG_TEXT("path", path), LOG_ERRNO(errno));
 		return false;
 	}
-	if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
+	if (file_lock_open(lock_file, true, 0) == FILE_LOCK_FREE)
 		return true;
 	log_info("waiting for old server processes on this data directory to exit",
 			 LOG_TEXT("path", path));
-	for (int tries = 0; tries < PREDECESSOR_WAIT_S * 100; tries++)
-	{
-		(void) poll(NULL, 0, 10);
-		if (flock(lock_file, LOCK_EX | LOCK_NB) == 0)
-			return true;
-	}
+	if (file_lock_open(lock_file, true, PREDECESSOR_WAIT_S * 1000) == FILE_LOCK_FREE)
+		return true;
 	log_error("old server processes still use this data directory: terminate them and restart rusd",
 			  LOG_TEXT("path", path));
 	return false;
@@ -710,9 +486,10 @@ data_dir_open_folder(int directory, const char *path, int folder, const char *fo
 					 DataName *name)
 {
 	my_folder = folder_path;
-	return datadir_check(folder, folder_path) && lock_alone(directory, path) &&
-		   lock_shared(folder, path) && data_dir_check_version(folder_path) &&
-		   get_name(folder, path, name) && lock_name(path, name);
+	warn_about_data(folder, folder_path);
+	return lock_alone(directory, path) && lock_shared(folder, path) &&
+		   data_dir_check_version(folder_path) && get_name(folder, path, name) &&
+		   lock_name(path, name);
 }
 
 static bool
@@ -740,15 +517,8 @@ open_earlier(int directory, const char *path)
 {
 	DataName name;
 
-	if (faccessat(directory, MEMBER_FOLDER "/" VERSION_FILE_NAME, F_OK, 0) == 0)
-	{
-		log_error(
-			"found data both in directory \"member\" and, from an earlier version of rusd, next to "
-			"it: run rusdctl set-aside, which keeps and describes both, then restore the right one",
-			LOG_TEXT("path", path));
-		return false;
-	}
-	if (!data_dir_open_folder(directory, path, directory, path, &name))
+	if (!dataname_check_member(directory, path) ||
+		!data_dir_open_folder(directory, path, directory, path, &name))
 		return false;
 	if (faccessat(directory, MEMBER_FOLDER, F_OK, 0) != 0 &&
 		faccessat(directory, CONTROL_FILE, F_OK, 0) == 0)
@@ -769,27 +539,32 @@ open_earlier(int directory, const char *path)
 }
 
 static bool
-check_not_setting_aside(int directory, const char *path)
+check_directory(const char *path, DirFacts *facts)
 {
-	if (faccessat(directory, DATADIR_SETTING_ASIDE, F_OK, 0) != 0 &&
-		faccessat(directory, MEMBER_FOLDER "/" DATADIR_SETTING_ASIDE, F_OK, 0) != 0)
-		return true;
-	log_error("rusdctl set-aside did not finish in this directory: run it again",
-			  LOG_TEXT("path", path));
-	return false;
+	DirKind kind = datadir_classify(path, config.wal_dir, facts);
+	const DirListing *own = facts->is_legacy ? &facts->top : &facts->member;
+
+	/* If the directory is unreadable, its owner is the more useful message. */
+	if ((kind != DIR_UNREADABLE && !check_kind(facts)) || !check_access(path, ".") ||
+		!check_access(path, DATADIR_PID_FILE) ||
+		(!facts->is_legacy && !check_access(path, MEMBER_FOLDER)) ||
+		!check_access(own->path, ".") || !check_access(own->path, own->denied) ||
+		!check_kind(facts))
+		return false;
+	warn(&facts->top);
+	if (!facts->is_legacy)
+		warn(&facts->member);
+	return true;
 }
 
 bool
 datadir_open(const char *path)
 {
+	DirFacts facts;
 	int directory = open_directory(path);
-	bool good = directory >= 0 && check_not_setting_aside(directory, path) &&
-				dataname_check_member(directory, path);
+	bool good = directory >= 0 && check_directory(path, &facts) &&
+				(facts.is_legacy ? open_earlier(directory, path) : open_member(directory, path));
 
-	if (good && version_file_is_known(directory, path))
-		good = open_earlier(directory, path);
-	else if (good)
-		good = datadir_check_top(directory, path) && open_member(directory, path);
 	if (directory >= 0)
 		close(directory);
 	return good;
@@ -879,20 +654,4 @@ datadir_keep_older_out(void)
 		log_error("could not update RUSD_VERSION as required by this --max-request-bytes",
 				  LOG_TEXT("error", status_text(status)));
 	return status == RUSD_OK;
-}
-
-bool
-datadir_is_of_log(const char *name)
-{
-	uint64_t sequence;
-	uint64_t first_index;
-	size_t prefix = strlen(WAL_SET_ASIDE_PREFIX);
-
-	return wal_segment_parse(name + (strncmp(name, WAL_SET_ASIDE_PREFIX, prefix) == 0 ? prefix : 0),
-							 &sequence, &first_index) ||
-		   strcmp(name, FS_RESERVED_ENTRY) == 0 ||
-		   strcmp(name, strchr(WAL_PREPARE_NAME, '/') + 1) == 0 ||
-		   strcmp(name, strchr(WAL_SPARE_NAME, '/') + 1) == 0 ||
-		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
-		   strcmp(name, strchr(WAL_STOP_NAME, '/') + 1) == 0;
 }

@@ -1,3 +1,4 @@
+SERVER_OBJS += src/backend/bootstrap/datadir/classify.o
 SERVER_OBJS += src/backend/bootstrap/datadir/datadir.o
 SERVER_OBJS += src/backend/bootstrap/datadir/setaside.o
 SERVER_OBJS += src/backend/bootstrap/datadir/staging.o

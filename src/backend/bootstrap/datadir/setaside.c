@@ -15,17 +15,19 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/port/filelock.h"
 #include "base/port/fs.h"
 #include "base/utils/arena.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
+#include "etcdformat/etcddir/etcddir.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/segment.h"
@@ -165,48 +167,33 @@ has_files(const char *path, NameFilter *selects)
 
 /* ---- locks, held until the process exits ---- */
 
-/* On NFS an exclusive lock needs a descriptor that is open for writing. */
 static void
-lock_if_present(const char *path, int operation)
+lock_if_present(const char *path, bool is_exclusive)
 {
-	int file = open(path, (operation == LOCK_EX ? O_RDWR : O_RDONLY) | O_NONBLOCK | O_CLOEXEC);
-
-	if (file < 0 ? errno == ENOENT || errno == ENOTDIR : flock(file, operation | LOCK_NB) == 0)
-		return;
-	require(false,
-			errno == EWOULDBLOCK ? "the directory is in use: stop the member first"
-								 : "could not take a lock, so the member may still be running",
-			path);
-}
-
-/* etcd does not lock its WAL directory, but each segment that it needs. */
-static bool
-lock_etcd_segment(void *arg, int directory, const char *name)
-{
-	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
 	int file;
+	FileLock result = file_lock(path, is_exclusive, 0, &file);
 
-	(void) arg;
-	if (!has_suffix(name, ".wal") || datadir_is_of_log(name))
-		return true;
-	file = openat(directory, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	return file >= 0 && fcntl(file, F_OFD_SETLK, &lock) == 0;
+	/* A lock file that cannot be opened for writing may not be the one that the server has locked. */
+	if (is_exclusive && file >= 0 && (fcntl(file, F_GETFL) & O_ACCMODE) != O_RDWR)
+		result = FILE_LOCK_UNKNOWN;
+	require(result != FILE_LOCK_BUSY, "the directory is in use: stop the member first", path);
+	require(result != FILE_LOCK_UNKNOWN, FILE_LOCK_UNKNOWN_TEXT, path);
 }
 
 static void
 lock_wal(const char *wal)
 {
-	lock_if_present(wal, LOCK_SH);
-	require(!is_present(wal, 0) || fs_each(AT_FDCWD, wal, lock_etcd_segment, NULL),
+	lock_if_present(wal, false);
+	require(!is_present(wal, 0) || fs_each(AT_FDCWD, wal, etcddir_lock_segment, NULL),
 			"could not lock the WAL, so etcd may still be running", wal);
 }
 
 static void
 lock_member_files(const char *base)
 {
-	lock_if_present(join_path(base, DATADIR_LOCK_FILE), LOCK_EX);
-	lock_if_present(join_path(base, SNAP_FOLDER "/db"), LOCK_SH);
-	lock_if_present(join_path(base, DATADIR_RESTORING), LOCK_SH);
+	lock_if_present(join_path(base, DATADIR_LOCK_FILE), true);
+	lock_if_present(join_path(base, SNAP_FOLDER "/db"), false);
+	lock_if_present(join_path(base, DATADIR_RESTORING), false);
 }
 
 /* ---- renaming ---- */
@@ -420,7 +407,7 @@ datadir_set_aside(void (*report)(const char *path))
 	if (!datadir_lock_pid(top))
 		exit(1);
 	/* A takeover locks "member" itself. */
-	lock_if_present(member, LOCK_SH);
+	lock_if_present(member, false);
 	lock_member_files(member);
 	if (is_present(join_path(top, VERSION_FILE_NAME), 0) ||
 		is_present(join_path(top, CONTROL_FILE), 0) ||

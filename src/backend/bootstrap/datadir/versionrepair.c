@@ -11,7 +11,6 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 #include "base/format/entry.h"
 #include "base/utils/log.h"
@@ -20,31 +19,6 @@
 #include "storage/wal/state.h"
 
 #define TEXT_BYTES 16
-
-/* Returns false if no level was recorded that an older program cannot have outdated. */
-static bool
-read_recorded(FileOps *fs, WalState *state)
-{
-	return wal_state_read(fs, 0, 0, state) == 0 && wal_state_allows_repair(&state->body);
-}
-
-bool
-version_file_is_known(int directory, const char *path)
-{
-	FileOps *fs;
-	WalState state;
-	bool is_recorded;
-
-	if (faccessat(directory, VERSION_FILE_NAME, F_OK, 0) == 0)
-		return true;
-	/* A restore moves the file in last. */
-	if (faccessat(directory, CONTROL_FILE, F_OK, 0) != 0 ||
-		faccessat(directory, DATADIR_RESTORING, F_OK, 0) == 0 || (fs = fs_os_open(path)) == NULL)
-		return false;
-	is_recorded = read_recorded(fs, &state);
-	fs_os_close(fs);
-	return is_recorded;
-}
 
 static bool
 differs_by_one_bit(uint32_t level, uint32_t other)
@@ -90,8 +64,8 @@ version_file_repair(FileOps *fs)
 	Status status;
 
 	/* The files of a newer program are not this one's to change. */
-	if (!read_recorded(fs, &state) || state.body.program_level > RUSD_LEVEL ||
-		!is_corrupt(fs, &state.body))
+	if (wal_state_read(fs, 0, 0, &state) != 0 || !wal_state_allows_repair(&state.body) ||
+		state.body.program_level > RUSD_LEVEL || !is_corrupt(fs, &state.body))
 		return false;
 	status = version_file_write(fs, state.body.directory_version);
 	log_warn("RUSD_VERSION is corrupt or missing: rewriting it from " WAL_STATE_NAME,

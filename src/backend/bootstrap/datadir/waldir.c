@@ -20,15 +20,15 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <poll.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/format/walformat.h"
+#include "base/port/filelock.h"
 #include "base/port/fs.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "storage/wal/segment.h"
@@ -255,26 +255,16 @@ wal_dir_move_log(int data, int target, const char *path)
 static bool
 lock(int folder, const char *path)
 {
-	for (int tries = 0; flock(folder, LOCK_EX | LOCK_NB) != 0; tries++)
-	{
-		/*
-		 * Some network file systems cannot lock folders.  On these the node runs without this lock.
-		 */
-		if (errno != EWOULDBLOCK)
-		{
-			log_warn("could not lock the WAL directory: a second node on it would not be detected",
-					 LOG_TEXT("path", path), LOG_ERRNO(errno));
-			return true;
-		}
-		if (tries == LOCK_WAIT_S * 100)
-		{
-			log_error("another node uses this WAL directory: give each node its own",
-					  LOG_TEXT("path", path));
-			return false;
-		}
-		(void) poll(NULL, 0, 10);
-	}
-	return true;
+	FileLock result = file_lock_open(folder, true, LOCK_WAIT_S * 1000);
+
+	/* Some network file systems cannot lock directories.  There the node runs without this lock. */
+	if (result == FILE_LOCK_UNKNOWN)
+		log_warn("could not lock the WAL directory: a second node on it would not be detected",
+				 LOG_TEXT("path", path), LOG_ERRNO(errno));
+	if (result == FILE_LOCK_BUSY)
+		log_error("another node uses this WAL directory: give each node its own",
+				  LOG_TEXT("path", path));
+	return result != FILE_LOCK_BUSY;
 }
 
 /* Opens and locks the log's folder at its present place.  A new member has no such folder yet. */

@@ -38,8 +38,8 @@ etcddir_fail(EtcdDirectory *directory, const char *format, ...)
 /* ---- locks ---- */
 
 /* etcd holds a record lock on each segment that it needs, also while it replaces its database. */
-static bool
-lock_segment(void *arg, int dir_fd, const char *name)
+bool
+etcddir_lock_segment(void *arg, int dir_fd, const char *name)
 {
 	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
 	const char *dot = strrchr(name, '.');
@@ -68,7 +68,8 @@ etcddir_lock(EtcdDirectory *directory, const char *snap, const char *wal, bool i
 	(void) snprintf(database, sizeof(database), "%s/" ETCD_DATABASE, snap);
 	result = file_lock(database, is_exclusive, is_exclusive ? ETCD_LOCK_WAIT_MS : 0, &file);
 	/* A missing directory is reported when it is read. */
-	if (result == FILE_LOCK_FREE && !fs_each(AT_FDCWD, wal, lock_segment, NULL) && errno != ENOENT)
+	if (result == FILE_LOCK_FREE && !fs_each(AT_FDCWD, wal, etcddir_lock_segment, NULL) &&
+		errno != ENOENT)
 	{
 		result = errno == EAGAIN ? FILE_LOCK_BUSY : FILE_LOCK_UNKNOWN;
 		path = wal;

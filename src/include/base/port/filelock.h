@@ -21,5 +21,7 @@ typedef enum FileLock
  * suffices against a running member, and needs no write access.
  */
 must_check extern FileLock file_lock(const char *path, bool is_exclusive, int wait_ms, int *file);
+/* The same for an open file, which stays open. */
+must_check extern FileLock file_lock_open(int file, bool is_exclusive, int wait_ms);
 
 #endif /* PORT_FILELOCK_H */

@@ -7,37 +7,24 @@
 #ifndef DATADIR_DATADIR_H
 #define DATADIR_DATADIR_H
 
-/* A file in the data directory.  The postmaster holds a record lock on it while it runs. */
+/* filelist.h has the meaning, writer and lifetime of each. */
 #define DATADIR_PID_FILE "postmaster.pid"
-/* A file next to the data.  All processes of a node share an flock() on it. */
 #define DATADIR_LOCK_FILE "postmaster.lock"
-
-/*
- * A folder in the data directory.  It holds the backups and the parts of the log that the archiver
- * has not copied yet.
- */
 #define ARCHIVE_FOLDER "archive"
-
-/* ---- datadir.c ---- */
-/* In a directory of an earlier version: tells people who look into "member" where the data are. */
 #define DATADIR_MEMBER_MARK "member/snap/data-lie-beside-member"
-/*
- * A restore builds the new member in this folder.  If a data directory has nothing but this folder,
- * it has no member yet.
- */
 #define DATADIR_RESTORING "restoring"
-/* --restore-from-archive works in the first, and renames the finished member to the second. */
 #define DATADIR_RECOVERING "recovering"
 #define DATADIR_RECOVERED "recovered"
-/*
- * A folder without files of rusd beside the log.  Scripts for etcd ask whether it exists.  If it
- * does not, they take the directory for one without data, and may empty it.
- */
 #define SNAP_FOLDER "snap"
-/* After a takeover, etcd's files are in a subdirectory of this name in "snap" and the WAL directory. */
 #define DATADIR_ETCD_OLD "etcd.old"
-/* A file in "member" while rusdctl undo-takeover has not finished. */
 #define DATADIR_UNDOING "undoing-takeover"
+#define DATADIR_SET_ASIDE "set-aside."
+#define DATADIR_SETTING_ASIDE "setting-aside"
+#define DATADIR_TAKEOVER "takeover"
+#define WALDIR_COPY_MARK "rusd-moves-its-log"
+#define DATADIR_DECISION "decision"
+
+/* ---- datadir.c ---- */
 /*
  * Makes or checks the data directory and the folder in it that is for the data, sets my_folder, and
  * locks it.  Waits until the processes of a node that died here are gone.  On failure it logs why
@@ -60,24 +47,10 @@ extern void datadir_close_in_backend(void);
 extern bool datadir_keep_older_out(void);
 /* Writes the postmaster's pid into postmaster.pid. */
 extern void datadir_write_pid(void);
-/* Returns true if a file of a log has this name. */
-extern bool datadir_is_of_log(const char *name);
-
-/* Returns true if rusd creates a file of this name next to the data, other than "wal" and "snap". */
-extern bool datadir_is_own(const char *name);
-/* Does the directory `wal`, relative to `at`, have a WAL segment of etcd? */
-extern bool datadir_has_etcd_wal(int at, const char *wal);
-
 /* Takes the lock that excludes a running node, until datadir_close().  Logs why it fails. */
 extern bool datadir_lock_pid(const char *path);
 
 /* ---- setaside.c ---- */
-/* Begins the name of a directory that rusdctl set-aside has made.  rusd never deletes one. */
-#define DATADIR_SET_ASIDE "set-aside."
-/* A directory next to the data while rusdctl set-aside has not finished. */
-#define DATADIR_SETTING_ASIDE "setting-aside"
-/* In "member": the member that a takeover builds. */
-#define DATADIR_TAKEOVER "takeover"
 /*
  * Sets the member in config.data_dir aside, passes each new directory to `report`, and returns their
  * number.  On failure it logs why, reports what it has finished, and exits with status 1.
@@ -96,8 +69,6 @@ extern bool staging_move_in(const char *member, const char *staging);
 extern bool staging_remove(const char *member, const char *staging);
 
 /* ---- waldir.c ---- */
-/* A file beside the segments while they are only copies. */
-#define WALDIR_COPY_MARK "rusd-moves-its-log"
 /*
  * Call it after datadir_open().  Moves the log to --wal-dir if it lies elsewhere, and locks its
  * folder.  On failure it logs why and returns false.
@@ -120,8 +91,6 @@ extern bool datadir_repaired_version(void);
 
 /* ---- versionrepair.c ---- */
 struct FileOps;
-/* True if this directory has RUSD_VERSION, or has a member from which it can be rewritten. */
-extern bool version_file_is_known(int directory, const char *path);
 /* Rewrites a corrupt or missing RUSD_VERSION from wal/state.  Returns true if it has done so. */
 extern bool version_file_repair(struct FileOps *fs);
 

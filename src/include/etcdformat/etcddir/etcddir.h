@@ -46,6 +46,8 @@ typedef struct EtcdDirectory
  */
 must_check extern bool etcddir_lock(EtcdDirectory *directory, const char *snap, const char *wal,
 									bool is_exclusive);
+/* For fs_each() on a WAL directory: takes only the locks on the segments.  Fails with errno. */
+extern bool etcddir_lock_segment(void *arg, int dir_fd, const char *name);
 /* Fails if the files are unreadable or inconsistent, or come from an unsupported version. */
 must_check extern bool etcddir_read(EtcdDirectory *directory, const char *snap, const char *wal);
 /* May a cluster start from the member that was read? */

@@ -9,15 +9,15 @@ import os
 import random
 import re
 import shutil
+import signal
 import subprocess
 
 import invariants
 from copies import INTACT, ROTTEN, writes_in
-from machine import Machine, Volume
-from node import PATIENCE, SLOW_DISK
+from machine import STARTED, Machine, Volume, Witness
+from node import PATIENCE
 from world import Follower, World
 
-STARTED = "recovered the WAL|waiting to start"      # a member without a leader does not respond
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
 SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
@@ -35,6 +35,8 @@ class Operator:
         world.note(step)
         invariants.observe(world)
         if re.search("archive|audit", step) and "archive" not in world.setup:
+            return
+        if "witness" in verb and "witness" not in world.setup:
             return
         if verb not in SAFE_WITH_OLD and any(m.program not in (world.server, "etcd") for m in world.running()):
             return
@@ -59,30 +61,33 @@ class Operator:
         serving = [m for m in self.world.serving() if not m.is_etcd]
         return self.world.ctl(serving[:1], "--command-timeout=%ds" % (3 * self.world.options.slowdown), *words) if serving else None
 
-    def _member_id(self, machine: Machine) -> str | None:
+    def _member_id(self, machine: Machine | Witness) -> str | None:
         self.world.watch(lambda: self.world.serving() or not self.world.running())
         member = next((m.members().get(machine.url) for m in self.world.serving()), None)
         return member and "%x" % int(member["ID"])
 
     # ---- servers ----
 
-    def boot(self) -> bool:
-        """Starts the first cluster.  Returns false if it refuses its settings."""
+    def boot(self) -> None:
+        """Starts the first cluster."""
         world, origin = self.world, self.world.setup.get("from")
         first = [world.machines[name] for name in world.intended]
         for machine in first:
             machine.program = "etcd" if origin == "etcd" else os.path.join(world.options.old_programs, "rusd") if origin else world.server
             invariants.note_signs(world, machine)
             machine.launch()
-        world.watch(lambda: not all(m.is_running for m in first) or all(m.has_leader() and m.history() for m in first) and
-                    len(invariants.write_everywhere(world)) == len(first), SLOW_DISK)
-        may_refuse = "password" in world.setup and "config" in world.setup
-        assert may_refuse or all(m.is_running for m in first), "a member of the first cluster has exited"
-        assert not world.acknowledged or origin == "etcd" or any(m.volume.signs is not None for m in first), "the bootstrap message has changed"
-        return bool(world.acknowledged)
+        invariants.check_started(world, first)
+        assert origin == "etcd" or any(m.volume.signs is not None for m in first), "the bootstrap message has changed"
+        if "witness" in world.setup:
+            self.start_witness()
+            self.add_witness()
+        if "forbid-bootstrap" in world.setup:
+            for machine in world.production:
+                machine.settings["allow-bootstrap"] = False
 
     def start(self, machine: Machine) -> None:
         world = self.world
+        self.await_exit(machine)
         # etcd on an empty volume would test etcd.
         if machine.is_running or machine.is_empty and (machine.is_etcd or machine is world.lab):
             return
@@ -102,6 +107,20 @@ class Operator:
             self.world.watch(lambda: not machine.is_running, 2)
         self.crash(machine)
 
+    def terminate(self, machine: Machine) -> None:
+        """Begins a graceful stop, which overlaps the following steps."""
+        if machine.is_etcd:
+            self.stop(machine)
+        elif machine.is_running and not machine.is_stopping:
+            machine.is_stopping = True
+            self.world.forget_signs(machine)
+            machine.process.terminate()
+
+    def await_exit(self, machine: Machine) -> None:
+        if machine.is_stopping:
+            invariants.check_exits(self.world, machine)
+            self.crash(machine)
+
     def crash(self, machine: Machine) -> None:
         machine.crash()
         if machine in self.world.launch_signs:
@@ -110,6 +129,31 @@ class Operator:
 
     def finish_upgrade(self) -> None:
         self._ask_cluster("finish-upgrade")
+
+    def renew(self, machine: Machine, kind: str) -> None:
+        self.world.install_certificate(machine, kind)
+        self.world.forget_signs(machine)
+
+    # ---- the witness ----
+
+    def start_witness(self) -> None:
+        witness = self.world.witness
+        if witness.process is None or witness.process.poll() is not None:
+            witness.launch()
+
+    def crash_witness(self) -> None:
+        self.world.witness.stop(signal.SIGKILL)
+
+    def wipe_witness(self) -> None:
+        self.crash_witness()
+        shutil.rmtree(self.world.witness.data, ignore_errors=True)
+
+    def add_witness(self) -> None:
+        self._ask_cluster("member", "add", "witness", "--witness", "--promote", "--peer-urls=" + self.world.witness.url)
+
+    def remove_witness(self) -> None:
+        if member := self._member_id(self.world.witness):
+            self._ask_cluster("member", "remove", member)
 
     # ---- clients ----
 
@@ -181,11 +225,17 @@ class Operator:
             self.remount(target)
             target.settings = dict(machine.settings, **{"initial-cluster": machine.settings["initial-cluster"].replace(machine.url, target.url)})
             target.program = machine.program
+            self.world.install_certificate(target, target.certificate)
 
     # ---- membership ----
 
     def relist(self, machine: Machine, names: str) -> None:
-        machine.settings["initial-cluster"] = self.world.listed(names.split(","))
+        self._set_list(machine, self.world.listed(names.split(",")))
+
+    def _set_list(self, machine: Machine, members: str) -> None:
+        if machine.members_file and members != machine.settings["initial-cluster"]:
+            self.world.forget_signs(machine)
+        machine.set_list(members)
 
     def declare(self, names: str, typo: str = "", victim: str = "") -> None:
         world = self.world
@@ -194,7 +244,13 @@ class Operator:
         if typo:
             name, url = entries[victim]
             entries[victim] = [name if typo == "port" else name + "x", url if typo == "name" else world.unused_url]
-        self._ask_cluster("member", "declare", ",".join(map("=".join, entries.values())))
+        members = ",".join(map("=".join, entries.values()))
+        if "members-file" in world.setup:
+            for machine in world.production:
+                self._set_list(machine, members)
+            world.watch(lambda: all(set(m.members()) - {world.witness.url} <= {url for _, url in entries.values()} for m in world.serving()))
+        else:
+            self._ask_cluster("member", "declare", members)
 
     def undeclare(self) -> None:
         self._ask_cluster("member", "declare", "--clear")
@@ -228,12 +284,20 @@ class Operator:
         if machine is not self.world.lab:
             machine.settings.pop("force-new-cluster", None)
 
-    def force(self, machine: Machine) -> None:
-        if not machine.is_empty:
-            self.world.watch(lambda: not machine.has_leader(), 1)
-            done = self.world.ctl([], "force-new-cluster", "--data-dir", machine.data, about=machine)
-            if done.returncode == 0 or "no outcome" in done.stdout:
-                machine.volume.may_fork = self.world.has_overridden = True
+    def force(self, machine: Machine) -> bool:
+        """The command must notice peers that serve all the while, so it excuses no split from them."""
+        world = self.world
+        self.await_exit(machine)
+        if machine.is_empty:
+            return False
+        world.watch(lambda: not machine.has_leader(), 1)
+        peers = invariants.serving_peers(world, machine)
+        done = world.ctl([], "force-new-cluster", "--data-dir", machine.data, about=machine)
+        if done.returncode != 0 and "no outcome" not in done.stdout:
+            return False
+        world.has_overridden = True
+        machine.volume.may_fork |= done.returncode != 0 or not machine.is_running or not peers & invariants.serving_peers(world, machine)
+        return True
 
     def bootstrap(self, machine: Machine) -> None:
         if self.world.ctl([], "bootstrap", "--data-dir", machine.data, about=machine).returncode == 0:
@@ -335,6 +399,7 @@ class Operator:
         if not world.follower or not option and not world.serving():
             return
         words = ("follow", "--lost") if option else self._follow_words()
+        world.has_switched |= not option
         was_serving = world.standby.store() is not None
         if world.ctl([world.standby], *words, "--switch", about=world.standby).returncode == 0 and not option and not was_serving:
             invariants.check_switched(world)

@@ -10,7 +10,6 @@ import re
 from collections.abc import Callable, Iterator
 
 from actions import Operator
-from copies import writes_in
 from machine import Machine
 from world import World
 
@@ -65,8 +64,14 @@ def replace(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def force(operator: Operator, machine: Machine, message: str) -> None:
-    for survivor in [m for m in operator.world.running() if writes_in(m.stored)][:1]:
-        operator.force(survivor)
+    """A survivor refuses if another one is the better choice."""
+    for survivor in operator.world.running():
+        if survivor.has_store() and operator.force(survivor):
+            return
+
+
+def unflag(operator: Operator, machine: Machine, message: str) -> None:
+    operator.unflag(machine)
 
 
 def start_all(operator: Operator, machine: Machine, message: str) -> None:
@@ -127,8 +132,8 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"empty their data directories", start_over),
     (r"rusdctl set-aside", set_aside),
     (r"replace this member(?! in etcd)|remove (this|the) member and add it again|permanently removed", replace),
-    (r"run rusdctl force-new-cluster", force),
-    (r"remove --force-new-cluster|--force-new-cluster is still set", lambda operator, machine, _: operator.unflag(machine)),
+    (r"rusdctl force-new-cluster on|run rusdctl force-new-cluster", force),
+    (r"remove --force-new-cluster|--force-new-cluster is still set", unflag),
     (r"rusdctl bootstrap", lambda operator, machine, _: operator.bootstrap(machine)),
     (r"member declare --clear", lambda operator, *_: operator.undeclare()),
     (r"rusdctl member declare(?! --clear)", lambda operator, *_: operator.declare(",".join(operator.world.intended))),

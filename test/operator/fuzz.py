@@ -23,13 +23,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import advice
 import invariants
+import progress
 from actions import Operator
 from invariants import Violation
 from plan import Plan, generate
 from shrink import shrink
 from world import Options, World
-
-NOT_STARTED = "the first cluster did not start"
 
 
 @dataclasses.dataclass
@@ -61,13 +60,15 @@ def plan_for(seed: int, options: Options) -> Plan:
 
 def perform(world: World, plan: Plan, done: list[str]) -> None:
     operator = Operator(world)
-    if not operator.boot():
-        return
+    operator.boot()
     for step in plan.steps:
         done.append(step)
         if step.startswith("obey"):
             world.note(step)
             advice.obey(operator, int(step.split()[1]))
+        elif step.startswith("recover"):
+            world.note(step)
+            progress.recover(operator, step.split()[1].split(","))
         else:
             operator.perform(step)
     invariants.check_survival(world, "although the operator has not deleted it")
@@ -136,7 +137,7 @@ def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, opt
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--server", required=True, help="rusd; rusdctl and rusd_waldump must be next to it")
+    parser.add_argument("--server", required=True, help="rusd; rusdctl, rusd_waldump and rusd_witness must be next to it")
     parser.add_argument("--old", help="rusd of an earlier version, from which some seeds upgrade")
     parser.add_argument("--first", type=int, help="the first seed (default: a random one)")
     parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
@@ -157,8 +158,7 @@ def main() -> int:
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
         for count, (name, outcome) in enumerate(run_all(pool, arguments, options), 1):
             violation = outcome.violation
-            skip = "" if violation or outcome.plan.steps else " # SKIP " + NOT_STARTED
-            print("%s %d - %s (%s)%s" % ("not ok" if violation else "ok", count, name, outcome.summary, skip))
+            print("%s %d - %s (%s)" % ("not ok" if violation else "ok", count, name, outcome.summary))
             if violation:
                 print("# " + outcome.report().replace("\n", "\n# "))
                 shortest[violation.kind] = min(shortest.get(violation.kind, outcome), outcome, key=lambda o: len(o.plan.steps))

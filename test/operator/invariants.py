@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from copies import value_of, writes_in
 from machine import Item, Machine
-from node import CRASH, PATIENCE
+from node import CRASH
 from world import Sign, World, Write
 
 BOOTSTRAP_MESSAGE = '"starting a new cluster"'
@@ -52,7 +52,7 @@ def note_signs(world: World, machine: Machine) -> None:
     if "archive-dir" in machine.settings:
         signs.append(Sign("the archive has data", writes_in(machine.settings["archive-dir"], ARCHIVED)))
     for peer in world.running():
-        if peer.is_etcd or not peer.responds():
+        if peer.is_etcd or not peer.is_reachable or machine.certificate != "good" or not peer.responds():
             continue
         is_listed = peer.url in machine.settings["initial-cluster"]
         # A member that has moved may still have this URL as its own, and does not connect to itself.
@@ -63,12 +63,20 @@ def note_signs(world: World, machine: Machine) -> None:
     world.launch_signs[machine] = [sign for sign in signs if sign.writes]
 
 
+def serving_peers(world: World, machine: Machine) -> set[Machine]:
+    """The members of its history that have a quorum, at addresses that it knows."""
+    return {peer for peer in world.serving() if peer is not machine and not peer.is_stopping and peer.url in machine.volume.peers and
+            peer.url in peer.members() and peer.history() == machine.volume.history and peer.store() is not None}
+
+
 def observe(world: World) -> None:
     """Attributes bootstraps and new histories.  It runs before each step, while their causes are still known."""
     histories = {m: m.history() for m in world.running() if not m.is_etcd}
     for machine, signs in list(world.launch_signs.items()):
         if any(BOOTSTRAP_MESSAGE in line for line in machine.recent_log()):
             del world.launch_signs[machine]
+            if machine.running_settings.get("allow-bootstrap") is False:
+                raise Violation("forbidden", "%s has bootstrapped despite --allow-bootstrap=false" % machine.name)
             lasting = [s for s in signs if s.peer is None or s.peer.is_running and s.peer.launched_at < machine.launched_at]
             machine.volume.signs = {sign.text: sign.writes for sign in lasting}
             machine.volume.may_fork |= not lasting
@@ -82,6 +90,25 @@ def observe(world: World) -> None:
             # A volume without a known history may be showing the one that it is about to leave.
             is_pending = os.path.exists(os.path.join(machine.stored, "force-new-cluster")) or "force-new-cluster" in machine.running_settings
             machine.volume.history, machine.volume.may_fork = history, is_pending
+
+
+# ---- checks of starts and stops ----
+
+def check_started(world: World, members: list[Machine]) -> None:
+    def have_exited() -> list[str]:
+        return ["%s has exited: %s" % (m.name, "".join(m.log()[-1:])) for m in members if not m.is_running]
+
+    def all_serve() -> bool:
+        return all(m.has_leader() and m.history() for m in members) and len(write_everywhere(world)) == len(members)
+    if not world.watch(lambda: have_exited() or all_serve(), world.options.patience):
+        raise Violation("not-started", "not all members of the first cluster serve", True)
+    if have_exited():
+        raise Violation("not-started", "; ".join(have_exited()))
+
+
+def check_exits(world: World, machine: Machine) -> None:
+    if not world.watch(lambda: not machine.is_running, world.options.patience):
+        raise Violation("not-stopped", "%s does not exit after SIGTERM" % machine.name, True)
 
 
 # ---- checks of the disks and logs ----
@@ -141,6 +168,7 @@ def write_everywhere(world: World) -> list[Ack]:
     observe(world)
     ours = [ack for ack in acks if ack.machine in world.production and not ack.machine.is_etcd]
     for ack in ours:
+        ack.machine.volume.peers = set(ack.machine.members())
         check_closed(world, ack.machine)
         check_content(world, ack)
         check_not_empty(world, ack)
@@ -182,9 +210,9 @@ def check_sides(world: World, first: Ack, second: Ack) -> None:
     if is_lab and second.machine.first_ack_at < first.machine.launched_at:
         raise Violation("captured", "%s has joined the forced copy, while %s serves the real cluster" % names)
     order = list(world.is_expected)
-    if first.is_ok and second.is_ok and first.history in order and second.history in order:
+    if first.history in order and second.history in order:
         if first.history == second.history or not world.is_expected[max(first.history, second.history, key=order.index)]:
-            raise Violation("split-brain", "%s and %s acknowledge different writes, and both report ok" % names, first.history != second.history)
+            raise Violation("split-brain", "%s and %s each acknowledge a write that the other lacks" % names, first.history != second.history)
 
 
 # ---- checks of the archive and the standby ----
@@ -197,10 +225,10 @@ def check_archived(world: World, ack: Ack) -> None:
     def is_decided() -> bool:
         if ack.number in writes_in(archive, ARCHIVED) or not ack.machine.is_ok():
             return True
-        if next(polls) * POLL_SECONDS > PATIENCE:
+        if next(polls) * POLL_SECONDS > world.options.patience:
             raise Violation("unarchived", "%s keeps reporting ok, but write %d does not reach its archive" % (ack.machine.name, ack.number), True)
         return False
-    world.watch(is_decided, 10 * PATIENCE)
+    world.watch(is_decided, 10 * world.options.patience)
 
 
 def check_retention(world: World, archive: str, revision: int | None = None) -> None:

@@ -11,17 +11,26 @@ import os
 import random
 import re
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from node import Node, kill_together
 
 PASSWORD = "secret"
 REQUEST_TIMEOUT = 3.0
+RECOVERED = "recovered the WAL"
+STARTED = RECOVERED + "|waiting to start"       # a member without a leader does not respond
 
 
 def encoded(data: bytes) -> str:
     return base64.b64encode(data).decode()
+
+
+def replace_file(path: str, text: str) -> None:
+    """A running server never sees half of it."""
+    with open(path + ".new", "w") as f:
+        f.write(text)
+    os.rename(path + ".new", path)
 
 
 @dataclass
@@ -30,6 +39,7 @@ class Volume:
     history: str | None = None              # the last one that its server reported
     may_fork: bool = False                  # a new history here is expected: see "Excuses" in the README
     signs: dict[str, set[int]] | None = None    # if it bootstrapped despite signs of an earlier cluster: the writes behind each
+    peers: set[str] = field(default_factory=set)    # the peer URLs in its member list at its last write
 
 
 @dataclass
@@ -39,14 +49,17 @@ class Item:
 
 
 class Machine(Node):
-    def __init__(self, name: str, program: str, top: str) -> None:
+    def __init__(self, name: str, program: str, top: str, scheme: str) -> None:
         os.makedirs(os.path.join(top, "logs", name))
         super().__init__(program, directory=os.path.join(top, "logs", name), start=False)
         self.name = name
         self.data = os.path.join(top, "storage", name)
-        self.url = "http://127.0.0.1:%d" % self.peer
+        self.url = "%s://127.0.0.1:%d" % (scheme, self.peer)
         self.settings: dict[str, Any] = {}
         self.has_config_file = False
+        self.members_file: str | None = None        # replaces --initial-cluster
+        self.certificate = "good"                   # the kind in its files
+        self.is_stopping = False
         self.volume = Volume()
         self.unmounted: list[tuple[str, Volume]] = []
         self.running_settings: dict[str, Any] = {}
@@ -64,6 +77,9 @@ class Machine(Node):
         client = "http://" + self.endpoint
         settings = {"data-dir": self.data, "listen-client-urls": client, "advertise-client-urls": client,
                     "listen-peer-urls": self.url, "initial-advertise-peer-urls": self.url, **self.settings}
+        if self.members_file and not self.is_etcd:
+            settings["members-file"] = self.members_file
+            del settings["initial-cluster"]
         if self.is_etcd:
             settings = {k: v for k, v in settings.items() if re.match("name|data-dir|listen-|advertise-|initial-|heartbeat-|election-|unsafe-", k)}
             settings["initial-cluster-state"] = "new"
@@ -72,9 +88,17 @@ class Machine(Node):
             with open(path, "w") as f:
                 json.dump(settings, f)
             return [self.program, "--config-file", path, *self.flags]
-        return [self.program, *("--%s=%s" % (k, "true" if v is True else v) for k, v in settings.items()), *self.flags]
+        return [self.program, *("--%s=%s" % (k, str(v).lower() if isinstance(v, bool) else v) for k, v in settings.items()), *self.flags]
+
+    def set_list(self, members: str) -> None:
+        self.settings["initial-cluster"] = members
+        if self.members_file:
+            replace_file(self.members_file, members.replace(",", "\n") + "\n")
+            self.running_settings["initial-cluster"] = members
 
     def launch(self) -> None:
+        self.set_list(self.settings["initial-cluster"])
+        self.is_stopping = False
         self.first_line, self.running_settings = len(self.log()), dict(self.settings)
         self.launched_at, self.first_ack_at, self.is_ready, self.token = time.monotonic(), None, False, None
         self.connection.close()
@@ -95,6 +119,15 @@ class Machine(Node):
     @property
     def is_empty(self) -> bool:
         return not os.path.exists(os.path.join(self.data, "member"))
+
+    @property
+    def is_reachable(self) -> bool:
+        """Whether its peers can count on a response."""
+        return self.is_running and not self.is_stopping and self.certificate == "good"
+
+    def has_store(self) -> bool:
+        """Whether its last start found or created one."""
+        return not self.is_empty and re.findall(STARTED, "\n".join(self.recent_log()))[-1:] == [RECOVERED]
 
     def recent_log(self) -> list[str]:
         return self.log()[self.first_line:]
@@ -171,3 +204,13 @@ class Machine(Node):
         response = self.call("kv/range", key=encoded(b"w/"), range_end=encoded(b"w0"), serializable=serializable)
         return response and {int(base64.b64decode(kv["key"])[2:]): Item(int(kv["mod_revision"]), base64.b64decode(kv["value"]))
                              for kv in response.get("kvs", [])}
+
+
+class Witness(Node):
+    def __init__(self, program: str, top: str, scheme: str) -> None:
+        os.makedirs(os.path.join(top, "logs", "witness"))
+        super().__init__(program, directory=os.path.join(top, "logs", "witness"), start=False)
+        self.url = "%s://%s" % (scheme, self.endpoint)
+
+    def argv(self) -> list[str]:
+        return [self.program, "--data-dir", self.data, "--listen-client-urls", self.url, *self.flags]

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 MACHINES = ["m1", "m2", "m3", "m4"]
 PASSWORD_SOURCES = ["variable", "file-variable", "flag", "config"]
+BAD_CERTIFICATES = ["other-ca", "expired", "other-host", "truncated"]
 STEPS = 36                      # no procedure begins after this many steps
 
 
@@ -50,8 +51,8 @@ class Procedures:
     def shuffled(self) -> list[str]:
         return self.chooser.sample(self.members, len(self.members))
 
-    def halt(self, names: Iterable[str]) -> list[str]:
-        return each(self.chooser.choice(["stop", "crash"]), names)
+    def halt(self, names: list[str]) -> list[str]:
+        return self.chooser.choice([each("stop", names), each("crash", names), each("terminate", names) + each("await-exit", names)])
 
     def lose(self, names: Iterable[str]) -> list[str]:
         return each(self.chooser.choice(["wipe", "unmount"]), names)
@@ -82,6 +83,31 @@ class Procedures:
     def power_failure(self) -> list[str]:
         first, *rest = self.shuffled()
         return [*each("crash", self.members), "start " + first, *self.maybe(["write"]), *each("start", rest)]
+
+    def overlapping_restarts(self) -> list[str]:
+        names = self.shuffled()[:self.chooser.randint(2, 3)]
+        return [*each("terminate", names), *self.maybe(["write"]), *each("start", self.shuffled())]
+
+    def reinstall_in_turn(self) -> list[str]:
+        return [step for name in self.shuffled() for step in ("wipe " + name, "start " + name)]
+
+    def bad_renewal(self) -> list[str]:
+        """A member that restarts is cut off, which the operator may take for a loss of quorum."""
+        names = self.shuffled()[:self.chooser.choice([1, 1, 3])]
+        restart = [*self.chooser.choice([self.halt, self.halt, self.lose])(names[:1]), "write", "start " + names[0]]
+        return [*each("renew", names, self.chooser.choice(BAD_CERTIFICATES)), *restart, *self.maybe(["force " + names[0]]), "write",
+                *each("renew", names, "good"), "start " + names[0]]
+
+    def witness_outage(self) -> list[str]:
+        return interleave(self.chooser, self.restart(), ["crash-witness", "write"]) + ["start-witness"]
+
+    def replace_witness(self) -> list[str]:
+        return ["wipe-witness", "start-witness", "write", "remove-witness", "add-witness"]
+
+    def serve_alone_in_turn(self) -> list[str]:
+        """The witness must not elect the member that missed a write."""
+        first, *rest = self.shuffled()
+        return [*self.halt([first]), "write", "write", *self.halt(rest), "start " + first, "write", *each("start", rest)]
 
     def long_outage(self) -> list[str]:
         name = self.one()
@@ -137,7 +163,8 @@ class Procedures:
         wanted = ",".join(self.members)
         if not self.is_auto:
             return [*self.rejoin(added), *each("remove", removed), *each("stop", removed)]
-        return [*each("relist", added, wanted), *each("start", added), "declare " + wanted, "write", *each("stop", removed),
+        early = self.maybe(each("terminate", removed)) if "members-file" in self.setup else []
+        return [*each("relist", added, wanted), *each("start", added), *early, "declare " + wanted, "write", *each("stop", removed),
                 *self.maybe(each("relist", [n for n in old if n in self.members], wanted))]
 
     def declare_with_typo(self) -> list[str]:
@@ -183,13 +210,25 @@ def choose_setup(chooser: random.Random, has_etcd: bool, has_old: bool) -> dict[
         setup["password"] = source
         if source == "config" or chooser.random() < 0.5:
             setup["config"] = "yes"
+    for option, chance, applies in (("tls", 0.4, not origin), ("witness", 0.25, not origin), ("forbid-bootstrap", 0.25, True),
+                                    ("members-file", 0.4, not origin and setup["state"] == "auto")):
+        if chooser.random() < chance and applies:
+            setup[option] = "yes"
+    if "witness" in setup:
+        setup["members"] = "2"
     return setup
 
 
 def choose_procedures(chooser: random.Random, setup: dict[str, str]) -> list[str]:
     """Swarm testing: a few procedures that recur reach deeper states than a mix of all."""
     names = ["restart", "power_failure", "lose_volume", "lose_volume", "lose_volumes", "boot_without_volume", "replace_by_hand", "rehearse",
-             "force_by_flag", "force_running", "force_stopped", "restore", "resize", "move"]
+             "force_by_flag", "force_running", "force_stopped", "restore", "resize", "move", "overlapping_restarts", "reinstall_in_turn"]
+    if "tls" in setup:
+        names += ["bad_renewal"] * 8
+    if "witness" in setup:
+        names += ["witness_outage", "replace_witness", "serve_alone_in_turn"] * 3
+    if "members-file" in setup:
+        names += ["resize", "overlapping_restarts"] * 2
     if setup["members"] == "1":
         names += ["resize"] * 4
     if setup["state"] == "auto":
@@ -230,4 +269,4 @@ def generate(seed: int, has_etcd: bool, has_old: bool) -> Plan:
         steps += with_mistakes(chooser, part, mistake_rate) + checks
         if chooser.random() < obedience:
             steps += ["obey %d" % chooser.randrange(6), "write"]
-    return Plan(setup, steps + each("start", procedures.members) + ["write", "obey %d" % chooser.randrange(6)] + checks)
+    return Plan(setup, steps + each("start", procedures.members) + ["obey %d" % chooser.randrange(6), "recover " + ",".join(procedures.members)] + checks)

@@ -25,8 +25,6 @@ def test_seed(program, directory, seeds):
     outcome = fuzz.run(options, fuzz.plan_for(seeds[0], options), directory)
     print(outcome.summary)
     check(not outcome.violation, outcome.violation and outcome.report())
-    if not outcome.plan.steps:
-        pytest.skip(fuzz.NOT_STARTED)
 
 
 @pytest.mark.long

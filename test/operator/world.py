@@ -6,15 +6,17 @@ from __future__ import annotations
 
 import contextlib
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from copies import writes_in
-from machine import PASSWORD, Machine
-from node import SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
+from machine import PASSWORD, Machine, Witness
+from node import PATIENCE, SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
 from plan import MACHINES
+from renewals import Certificates
 
 EXIT_USAGE = 128
 ELECTION_TIMEOUT_MS = 300
@@ -26,6 +28,7 @@ class Options:
     programs: str               # the directory with rusd and its tools
     old_programs: str | None
     slowdown: int               # multiplies the election timeout and the operator's waits
+    patience: float = PATIENCE  # seconds for something that must happen
 
 
 @dataclass
@@ -42,10 +45,15 @@ class World:
         os.makedirs(self.storage)
         os.makedirs(self.scratch)
         self.server = os.path.join(options.programs, "rusd")
-        self.machines = {name: Machine(name, self.server, top) for name in [*MACHINES, "lab", "standby"]}
+        scheme = "https" if "tls" in setup else "http"
+        self.certificates = Certificates(self.scratch) if "tls" in setup else None
+        self.witness = Witness(os.path.join(options.programs, "rusd_witness"), top, scheme)
+        if self.certificates:
+            self.witness.flags = ["--%s=%s" % pair for pair in self.certificates.install("witness", "good").items()]
+        self.machines = {name: Machine(name, self.server, top, scheme) for name in [*MACHINES, "lab", "standby"]}
         self.production = [self.machines[name] for name in MACHINES]
         self.lab, self.standby = self.machines["lab"], self.machines["standby"]
-        self.unused_url = "http://127.0.0.1:%d" % free_ports(1)[0]
+        self.unused_url = "%s://127.0.0.1:%d" % (scheme, free_ports(1)[0])
         self.began, self.count = time.monotonic(), 0
 
         self.intended = MACHINES[:int(setup["members"])]    # the last list that the operator declared
@@ -62,6 +70,8 @@ class World:
         self.restorable: dict[str, tuple[int, set[str]]] = {}   # by archive: a revision, and the backups at that time
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.has_rot = False
+        self.has_switched = False                           # to the standby, or tried to
+        self.accepted_commands = 0
         for machine in self.machines.values():
             self.configure(machine)
 
@@ -74,8 +84,12 @@ class World:
             "heartbeat-interval": timeout // 5, "election-timeout": timeout, "unsafe-no-fsync": True, "bcrypt-cost": 4,
             "wal-segment-size": "1MiB", "wal-keep-size": "1MiB", "max-request-bytes": 250000, "snapshot-catchup-entries": 1,
             "checkpoint-interval": "1s", "shared-buffers": "32MiB", "max-connections": 100}
+        self.install_certificate(machine, "good")
         if not is_production:
             return
+        if "members-file" in self.setup:
+            machine.members_file = os.path.join(machine.directory, "members")
+            machine.settings["shutdown-quorum-wait"] = "5s"
         machine.has_config_file = "config" in self.setup
         if "slow-transfer" in self.setup:
             machine.settings["snapshot-transfer-rate"] = 300000
@@ -89,6 +103,15 @@ class World:
             machine.flags = ["--root-password-file", path] * (source == "flag")
             if source == "config":
                 machine.settings["root-password-file"] = path
+
+    def install_certificate(self, machine: Machine, kind: str) -> None:
+        if self.certificates:
+            machine.certificate = kind
+            machine.settings.update({"peer-" + flag: path for flag, path in self.certificates.install(machine.name, kind).items()})
+
+    def forget_signs(self, machine: Machine) -> None:
+        """The machine and its peers may no longer see each other."""
+        self.launch_signs = {m: [s for s in signs if s.peer is None or machine not in (m, s.peer)] for m, signs in self.launch_signs.items()}
 
     def archive(self, name: str) -> str:
         path = os.path.join(self.storage, "archive-" + name)
@@ -117,7 +140,7 @@ class World:
         return [machine for machine in self.running() if machine.has_leader()]
 
     def watch(self, condition: Callable[[], object], seconds: float = SETTLE_SECONDS) -> bool:
-        """Waits for something that need not happen.  No verdict may depend on a timeout here."""
+        """Returns whether it has happened.  A verdict may depend on that only after options.patience."""
         with contextlib.suppress(Failure):
             return bool(wait_until(condition, "", seconds * self.options.slowdown, every=0.15))
         return False
@@ -132,6 +155,7 @@ class World:
         done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch)
         self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
+        self.accepted_commands += done.returncode == 0
         if done.returncode not in (0, EXIT_USAGE):
             self.messages.append((about, done.stdout))
         return done
@@ -148,6 +172,7 @@ class World:
             self.follower.close()
         for machine in self.machines.values():
             machine.crash()
+        self.witness.stop(signal.SIGKILL)
 
 
 @dataclass

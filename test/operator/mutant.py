@@ -1,0 +1,137 @@
+"""Runs rusd or rusdctl with one injected bug: mutant.py MUTATION PROGRAM ARGUMENTS.  See sensitivity.py.
+
+Each mutation changes the arguments or the files, and the real program then replaces this process.
+
+test/operator/mutant.py
+"""
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from copies import INTACT, ROTTEN
+
+
+class Mutant:
+    def __init__(self, argv: list[str]) -> None:
+        self.argv = argv
+        self.is_server = argv[0].endswith("/rusd")
+        self.rusdctl = os.path.join(os.path.dirname(argv[0]), "rusdctl")
+
+    def value(self, flag: str) -> str:
+        words = [part for word in self.argv for part in word.split("=", 1)]
+        return words[words.index(flag) + 1]
+
+    def drop(self, flag: str) -> None:
+        self.argv = [word for word in self.argv if not word.startswith(flag)]
+
+    @property
+    def member(self) -> Path:
+        return Path(self.value("--data-dir"), "member")
+
+    def is_restart(self) -> bool:
+        """The server log is the standard output."""
+        return self.is_server and os.fstat(1).st_size > 0
+
+    # ---- mutations ----
+
+    def set_aside_deletes(self) -> None:
+        if "set-aside" in self.argv:
+            shutil.rmtree(self.member)
+
+    def restart_rolls_back(self) -> None:
+        if self.is_restart():
+            earlier = self.member.parent.with_name("earlier")
+            if earlier.exists():
+                self.member.rename(earlier.with_name("later"))
+                earlier.rename(self.member)
+            else:
+                subprocess.run(["cp", "-a", self.member, earlier], check=True)
+
+    def takeover_spreads_corruption(self) -> None:
+        if self.is_server:
+            database = self.member / "snap/db"
+            database.write_bytes(database.read_bytes().replace(INTACT, ROTTEN))
+
+    def force_asks_no_peer(self) -> None:
+        """The flag, unlike the command, consults no peer.  It takes effect at the next start."""
+        if "force-new-cluster" in self.argv:
+            self.member.parent.with_suffix(".forced").touch()
+            sys.exit(0)
+        if self.is_server and self.member.parent.with_suffix(".forced").exists():
+            self.argv.append("--force-new-cluster")
+
+    def joins_the_copy(self) -> None:
+        if not self.is_server:
+            return
+        note = self.member.parent.with_name("lab-urls")
+        name, url = self.value("--name"), self.value("--listen-peer-urls")
+        if self.member.parent.name == "lab":
+            note.write_text(self.value("--listen-client-urls") + " " + url)
+        elif note.exists():
+            client, peer = note.read_text().split()
+            ctl = [self.rusdctl, "--endpoints", client, "member"]
+            listed = subprocess.run([*ctl, "list"], check=True, capture_output=True, text=True).stdout
+            subprocess.run([*ctl, "update", listed.partition(",")[0], "--peer-urls", peer], check=True)
+            subprocess.run([*ctl, "add", name, "--peer-urls", url], check=True)
+            self.argv += ["--initial-cluster=lab=%s,%s=%s" % (peer, name, url), "--initial-cluster-state=existing"]
+
+    def restart_ignores_archive(self) -> None:
+        if self.is_restart():
+            self.drop("--archive-")
+            self.drop("--backup-")
+
+    def bootstrap_always_allowed(self) -> None:
+        self.drop("--allow-bootstrap")
+
+    def restore_does_nothing(self) -> None:
+        if "restore" in self.argv:
+            sys.exit(0)
+
+    def password_ignored(self) -> None:
+        os.environ.pop("ETCD_ROOT_PASSWORD", None)
+
+    def restart_expires_backups(self) -> None:
+        if self.is_restart():
+            for path in Path(self.value("--archive-dir")).iterdir():
+                if path.suffix in (".db", ".part"):
+                    path.unlink()
+
+    def follow_copies_nothing(self) -> None:
+        while "follow" in self.argv:
+            print("following: revision 1000, 0 behind", flush=True)
+            time.sleep(0.2)
+
+    def switch_adds_a_key(self) -> None:
+        if "--switch" in self.argv:
+            subprocess.run(self.argv, check=True)
+            self.argv[2:] = ["put", "w/0", "extra"]
+
+    def child_crashes(self) -> None:
+        if "snapshot" in self.argv:
+            server = (Path(self.argv[-1]).parent.parent / "m1/member/postmaster.pid").read_text().split()[0]
+            os.kill(int(Path("/proc/%s/task/%s/children" % (server, server)).read_text().split()[0]), signal.SIGABRT)
+
+    def first_start_refused(self) -> None:
+        if self.is_server:
+            self.argv.append("--allow-bootstrap=false")
+
+    def sigterm_ignored(self) -> None:
+        if self.is_server:
+            signal.signal(signal.SIGTERM, lambda *_: None)
+            sys.exit(subprocess.call(self.argv))
+
+    def orders_do_nothing(self) -> None:
+        if {"force-new-cluster", "bootstrap", "restore"} & set(self.argv):
+            sys.exit(1)
+
+
+if __name__ == "__main__":
+    mutant = Mutant(sys.argv[2:])
+    getattr(mutant, sys.argv[1])()
+    os.execv(mutant.argv[0], mutant.argv)

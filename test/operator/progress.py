@@ -1,0 +1,185 @@
+"""The progress check: once the faults have ended and the operator has followed the advice, the cluster serves.
+
+advice.obey() follows any advice, to find advice that does harm.  Here the operator tries all of it, mildest first.
+
+test/operator/progress.py
+"""
+from __future__ import annotations
+
+import collections
+import os
+import re
+from collections.abc import Iterator
+
+import advice
+import invariants
+from actions import Operator
+from copies import writes_in
+from machine import Machine
+from world import World
+
+ATTEMPTS = 3                    # of each remedy for each machine: it may work only after another one
+NO_LEADER = "etcdserver: no leader"
+
+
+def has_data(machine: Machine) -> bool:
+    return machine.has_store() or bool(writes_in(machine.stored))
+
+
+def members(world: World) -> list[Machine]:
+    """After a skipped step, the quorum may need a machine that was meant to leave."""
+    return [m for m in world.production if m.name in world.intended or has_data(m)]
+
+
+def start_members(operator: Operator) -> None:
+    for machine in members(operator.world):
+        operator.start(machine)
+
+
+# ---- remedies that need a view of the whole cluster ----
+
+def correct_flags(operator: Operator, machine: Machine, message: str) -> None:
+    world = operator.world
+    intended = [world.machines[name] for name in world.intended]
+    token = max(intended, key=has_data).settings["initial-cluster-token"]
+    if len({m.settings["name"] for m in intended}) < len(intended):
+        for member in intended:
+            member.settings["name"] = member.name
+    for member in members(world):
+        operator.relist(member, ",".join(world.intended) if member in intended else member.name)
+        member.settings["initial-cluster-token"] = token
+        if member.settings != member.running_settings:
+            advice.restart(operator, member)
+
+
+def mount_volume(operator: Operator, machine: Machine, message: str) -> None:
+    if not has_data(machine):
+        advice.remount(operator, machine, message)
+
+
+def start_anew(operator: Operator, machine: Machine, message: str) -> None:
+    """Without a backup, a cluster that has lost all members can only start empty."""
+    world = operator.world
+    if not any(map(has_data, world.running())):
+        for member in members(world):
+            member.settings.pop("allow-bootstrap", None)
+            member.settings["initial-cluster-state"] = world.setup["state"]
+        correct_flags(operator, machine, message)
+
+
+def bootstrap(operator: Operator, machine: Machine, message: str) -> None:
+    named = re.search(r"rusdctl bootstrap on (m\d)", message)
+    for member in members(operator.world):
+        if member.settings["name"] == named[1] if named else member is machine:
+            operator.bootstrap(member)
+
+
+def remove_in_etcd(operator: Operator, machine: Machine, message: str) -> None:
+    """Removes all other members with etcd's --force-new-cluster, which needs no quorum, and repeats the takeover."""
+    world = operator.world
+    for member in world.production:
+        operator.stop(member)
+        operator.undo(member, "")
+    for survivor in [m for m in world.production if os.path.exists(os.path.join(m.stored, "snap/db"))][:1]:
+        for member in world.production:
+            if member is not survivor:
+                operator.unmount(member)
+        world.intended, survivor.program = [survivor.name], "etcd"
+        world.has_overridden = survivor.volume.may_fork = True
+        operator.relist(survivor, survivor.name)
+        survivor.flags.append("--force-new-cluster")
+        operator.start(survivor)
+        survivor.flags.pop()
+        world.watch(lambda: not survivor.is_running or survivor.put(b"forced", b""), world.options.patience)
+        operator.stop(survivor)
+        operator.take_over(survivor)
+
+
+def take_over(operator: Operator, machine: Machine, message: str) -> None:
+    operator.take_over(machine)
+
+
+# Messages that match etcd's cannot name a command.  They get the manual's procedure.
+REMEDIES: list[tuple[str, advice.Remedy]] = [
+    (r"--take-over-etcd", take_over),
+    (r"--force-new-cluster is still set", advice.unflag),
+    (r"--name|--initial-cluster(-token)?\b(?!-)|--members-file|does not respond|initial cluster", correct_flags),
+    (r"volume", mount_volume),
+    (r"rusdctl force-new-cluster|" + NO_LEADER, advice.force),
+    (r"rusdctl undo-takeover", advice.undo_takeover),
+    (r"in etcd|etcdctl member remove|(run|start) etcd|a takeover needs the data", remove_in_etcd),
+    (r"rusdctl snapshot restore|restore a backup", advice.restore),
+    (r"rusdctl set-aside|permanently removed", advice.set_aside),
+    (r"--allow-bootstrap|cannot fetch cluster info", start_anew),
+    (r"rusdctl bootstrap", bootstrap),
+]
+
+
+# ---- the check ----
+
+def complaints(world: World) -> Iterator[tuple[Machine, str]]:
+    """What a running member reports now, why another has exited, and why the last commands have failed."""
+    for machine in members(world):
+        if machine.is_running:
+            yield from ((machine, line) for line in machine.conditions().splitlines())
+            if machine.has_store() and not machine.has_leader():
+                yield machine, NO_LEADER
+        else:
+            yield from ((machine, line) for line in machine.recent_log() if not re.search('"level":"(info|debug)"', line))
+    yield from ((machine, text) for machine, text in world.messages if machine in world.production)
+
+
+def end_faults(operator: Operator) -> None:
+    """Also finishes an upgrade or a takeover."""
+    world = operator.world
+    operator.perform("start-witness")
+    operator.perform("remount-archive")
+    for machine in world.production:
+        operator.await_exit(machine)
+        if machine.certificate != "good":
+            operator.renew(machine, "good")
+        if machine.program != world.server or machine not in members(world):
+            operator.stop(machine)
+        if machine.is_etcd:
+            operator.take_over(machine)
+
+
+def recover(operator: Operator, names: list[str]) -> None:
+    world = operator.world
+    attempts: collections.Counter[tuple[advice.Remedy, Machine]] = collections.Counter()
+
+    def serves() -> bool:
+        invariants.observe(world)
+        return any(machine.put(b"progress", b"") for machine in world.serving())
+
+    def untried() -> dict[tuple[advice.Remedy, Machine], str]:
+        current = list(complaints(world))
+        return {(remedy, machine): message for pattern, remedy in REMEDIES for machine, message in current
+                if re.search(pattern, message) and attempts[remedy, machine] < ATTEMPTS}
+
+    def launches() -> list[float]:
+        return [machine.launched_at for machine in world.production]
+
+    # A switchover has retired this cluster.
+    if world.has_switched:
+        return
+    world.intended = names
+    end_faults(operator)
+    start_members(operator)
+    world.watch(lambda: serves() or not world.running())
+    while not serves():
+        found = untried()
+        if not found:
+            start_members(operator)
+            if world.watch(lambda: serves() or untried(), world.options.patience):
+                continue
+            raise invariants.Violation("stuck", "no member serves, and no advice is left to follow:" + "".join(
+                "\n%s: %s" % (machine.name, message.strip()) for machine, message in complaints(world)), True)
+        remedy, machine = choice = min(found, key=attempts.__getitem__)
+        attempts[choice] += 1
+        world.note("    %s for %s: %s" % (remedy.__name__, machine.name, found[choice].strip()))
+        before = launches(), world.accepted_commands, dict(machine.settings)
+        remedy(operator, machine, found[choice])
+        if before != (launches(), world.accepted_commands, machine.settings):
+            start_members(operator)
+            world.watch(lambda: serves() or not world.running(), 3 * attempts[choice])

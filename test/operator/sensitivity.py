@@ -1,0 +1,71 @@
+"""Each check can fail: a plan that passes with the real programs violates it with a bug from mutant.py.
+
+test/operator/sensitivity.py
+"""
+from __future__ import annotations
+
+import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+import fuzz
+from node import check, missing
+from plan import Plan
+
+pytestmark = [pytest.mark.long, pytest.mark.plain]
+
+HERE = Path(__file__).parent
+SLOWDOWN = 3
+PATIENCE = 10                   # several mutants are caught by a timeout
+ROWS = [
+    ("lost", "set_aside_deletes", "members=1 state=new: set-aside m1"),
+    ("forgotten", "restart_rolls_back", "members=1 state=new: stop m1; start m1; write; stop m1; start m1; write"),
+    ("wrong-value", "takeover_spreads_corruption", "members=1 state=new from=etcd: stop m1; recover m1; write"),
+    # The forced member reports a condition, because its peers reject its certificate.
+    ("split-brain", "force_asks_no_peer", "members=3 state=auto tls=yes: stop m3; renew m3 other-ca; start m3; write; force m3; stop m3; start m3; write"),
+    ("captured", "joins_the_copy", "members=3 state=auto: stop m1; clone m1; start m1; start lab; write; start m4; write"),
+    ("empty", "restart_ignores_archive", "members=1 state=new archive=yes: audit; unmount m1; start m1; write"),
+    ("forbidden", "bootstrap_always_allowed", "members=1 state=new forbid-bootstrap=yes: wipe m1; start m1; write"),
+    ("not-restored", "restore_does_nothing", "members=3 state=auto: snapshot; crash m1; crash m2; wipe m3; start m3; stop m3; restore m3 snapshot 1 m3"),
+    ("open", "password_ignored", "members=1 state=new password=variable: write"),
+    ("unarchived", "restart_ignores_archive", "members=1 state=new archive=yes: stop m1; start m1; audit"),
+    ("expired", "restart_expires_backups", "members=1 state=new archive=yes: audit; audit; write; stop m1; start m1"),
+    ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
+    ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
+    ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
+    ("not-started", "first_start_refused", "members=1 state=new: write"),
+    ("not-started", "first_start_refused", "members=1 state=auto: write"),
+    ("not-stopped", "sigterm_ignored", "members=1 state=new: terminate m1; start m1"),
+    ("stuck", "orders_do_nothing", "members=3 state=auto: wipe m1; wipe m2; recover m1,m2,m3"),
+    ("stuck", "orders_do_nothing", "members=1 state=new archive=yes: audit; wipe m1; recover m1"),
+]
+
+
+@pytest.mark.quick
+def test_every_check_has_a_mutation():
+    kinds = {kind for path in HERE.glob("*.py") for kind in re.findall(r'Violation\("([a-z-]+)"', path.read_text())}
+    assert kinds - {"fuzzer-error"} == {kind for kind, _, _ in ROWS}
+
+
+@pytest.mark.parametrize("kind, mutation, plan", ROWS, ids=[row[0] for row in ROWS])
+def test_mutation(program, directory, kind, mutation, plan):
+    if "from=etcd" in plan and not shutil.which("etcd"):
+        missing("etcd")
+    fuzz.clear_environment()
+    options = fuzz.options_for(program, None, SLOWDOWN)
+    outcome = fuzz.run(options, Plan.parse(plan), directory)
+    check(not outcome.violation, outcome.violation and outcome.report())
+
+    for name in ("rusd", "rusdctl"):
+        script = Path(directory, name)
+        script.write_text('#!/bin/sh\nexec %s "$@"\n' % shlex.join([sys.executable, str(HERE / "mutant.py"), mutation, str(Path(options.programs, name))]))
+        script.chmod(0o700)
+    Path(directory, "rusd_waldump").symlink_to(Path(options.programs, "rusd_waldump"))
+    options.programs, options.patience = str(directory), PATIENCE
+    outcome = fuzz.run(options, Plan.parse(plan), directory)
+    check(outcome.violation, "the mutation was not caught: %s" % outcome.logs)
+    check(outcome.violation.kind == kind, outcome.report())

@@ -75,11 +75,10 @@ def observe(world: World) -> None:
     for machine, signs in list(world.launch_signs.items()):
         if any(BOOTSTRAP_MESSAGE in line for line in machine.recent_log()):
             del world.launch_signs[machine]
-            if machine.running_settings.get("allow-bootstrap") is False:
-                raise Violation("forbidden", "%s has bootstrapped despite --allow-bootstrap=false" % machine.name)
+            machine.volume.may_only_join = machine.running_settings.get("allow-bootstrap") is False
             lasting = [s for s in signs if s.peer is None or s.peer.is_running and s.peer.launched_at < machine.launched_at]
             machine.volume.signs = {sign.text: sign.writes for sign in lasting}
-            machine.volume.may_fork |= not lasting
+            machine.volume.may_fork |= not lasting and not machine.volume.may_only_join
             world.note("    %s has bootstrapped; signs: %s" % (machine.name, list(machine.volume.signs)))
     for history in histories.values():
         if history and history not in world.is_expected:
@@ -197,6 +196,8 @@ def check_content(world: World, ack: Ack) -> None:
 
 
 def check_not_empty(world: World, ack: Ack) -> None:
+    if ack.machine.volume.may_only_join and world.is_expected.get(ack.history) is False:
+        raise Violation("forbidden", "%s has started an empty cluster despite --allow-bootstrap=false" % ack.machine.name)
     if ack.is_ok and world.is_expected.get(ack.history) is False:
         for sign, writes in (ack.machine.volume.signs or {}).items():
             if writes.isdisjoint(ack.store):

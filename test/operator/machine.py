@@ -39,6 +39,7 @@ class Volume:
     history: str | None = None              # the last one that its server reported
     may_fork: bool = False                  # a new history here is expected: see "Excuses" in the README
     signs: dict[str, set[int]] | None = None    # if it bootstrapped despite signs of an earlier cluster: the writes behind each
+    may_only_join: bool = False             # it bootstrapped with --allow-bootstrap=false, as a late founder may
     peers: set[str] = field(default_factory=set)    # the peer URLs in its member list at its last write
 
 
@@ -85,6 +86,8 @@ class Machine(Node):
             settings["initial-cluster-state"] = "new"
         elif self.has_config_file:
             path = os.path.join(self.directory, "config.json")
+            if tls := {k.removeprefix("peer-"): settings.pop(k) for k in list(settings) if k.startswith("peer-")}:
+                settings["peer-transport-security"] = tls
             with open(path, "w") as f:
                 json.dump(settings, f)
             return [self.program, "--config-file", path, *self.flags]
@@ -210,6 +213,7 @@ class Witness(Node):
     def __init__(self, program: str, top: str, scheme: str) -> None:
         os.makedirs(os.path.join(top, "logs", "witness"))
         super().__init__(program, directory=os.path.join(top, "logs", "witness"), start=False)
+        self.data = os.path.join(top, "storage", "witness")
         self.url = "%s://%s" % (scheme, self.endpoint)
 
     def argv(self) -> list[str]:

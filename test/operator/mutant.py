@@ -114,7 +114,7 @@ class Mutant:
 
     def child_crashes(self) -> None:
         if "snapshot" in self.argv:
-            server = (Path(self.argv[-1]).parent.parent / "m1/member/postmaster.pid").read_text().split()[0]
+            server = (Path(self.argv[-1]).parent.parent / "m1/postmaster.pid").read_text().split()[0]
             os.kill(int(Path("/proc/%s/task/%s/children" % (server, server)).read_text().split()[0]), signal.SIGABRT)
 
     def first_start_refused(self) -> None:

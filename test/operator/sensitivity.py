@@ -27,7 +27,7 @@ ROWS = [
     ("wrong-value", "takeover_spreads_corruption", "members=1 state=new from=etcd: stop m1; recover m1; write"),
     # The forced member reports a condition, because its peers reject its certificate.
     ("split-brain", "force_asks_no_peer", "members=3 state=auto tls=yes: stop m3; renew m3 other-ca; start m3; write; force m3; stop m3; start m3; write"),
-    ("captured", "joins_the_copy", "members=3 state=auto: stop m1; clone m1; start m1; start lab; write; start m4; write"),
+    ("captured", "joins_the_copy", "members=3 state=auto: stop m1; clone m1; start lab; write; start m4; write"),
     ("empty", "restart_ignores_archive", "members=1 state=new archive=yes: audit; unmount m1; start m1; write"),
     ("forbidden", "bootstrap_always_allowed", "members=1 state=new forbid-bootstrap=yes: wipe m1; start m1; write"),
     ("not-restored", "restore_does_nothing", "members=3 state=auto: snapshot; crash m1; crash m2; wipe m3; start m3; stop m3; restore m3 snapshot 1 m3"),

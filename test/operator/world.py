@@ -89,7 +89,7 @@ class World:
             return
         if "members-file" in self.setup:
             machine.members_file = os.path.join(machine.directory, "members")
-            machine.settings["shutdown-quorum-wait"] = "5s"
+            machine.settings["shutdown-quorum-wait"] = 5 * 10**9 if "config" in self.setup else "5s"
         machine.has_config_file = "config" in self.setup
         if "slow-transfer" in self.setup:
             machine.settings["snapshot-transfer-rate"] = 300000

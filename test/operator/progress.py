@@ -53,7 +53,7 @@ def correct_flags(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def mount_volume(operator: Operator, machine: Machine, message: str) -> None:
-    if not has_data(machine):
+    if machine.unmounted and not has_data(machine):
         advice.remount(operator, machine, message)
 
 

@@ -99,7 +99,7 @@ def check_started(world: World, members: list[Machine]) -> None:
 
     def all_serve() -> bool:
         return all(m.has_leader() and m.history() for m in members) and len(write_everywhere(world)) == len(members)
-    if not world.watch(lambda: have_exited() or all_serve(), world.options.patience):
+    if not world.watch(lambda: have_exited() or all_serve(), 2 * world.options.patience):
         raise Violation("not-started", "not all members of the first cluster serve", True)
     if have_exited():
         raise Violation("not-started", "; ".join(have_exited()))

@@ -19,15 +19,15 @@ from plan import Plan
 pytestmark = [pytest.mark.long, pytest.mark.plain]
 
 HERE = Path(__file__).parent
-SLOWDOWN = 3
-PATIENCE = 10                   # several mutants are caught by a timeout
+SLOWDOWN = 5
+PATIENCE = 6                    # for the mutants that a timeout catches
 ROWS = [
     ("lost", "set_aside_deletes", "members=1 state=new: set-aside m1"),
     ("forgotten", "restart_rolls_back", "members=1 state=new: stop m1; start m1; write; stop m1; start m1; write"),
     ("wrong-value", "takeover_spreads_corruption", "members=1 state=new from=etcd: stop m1; recover m1; write"),
     # The forced member reports a condition, because its peers reject its certificate.
     ("split-brain", "force_asks_no_peer", "members=3 state=auto tls=yes: stop m3; renew m3 other-ca; start m3; write; force m3; stop m3; start m3; write"),
-    ("captured", "joins_the_copy", "members=3 state=auto: stop m1; clone m1; start lab; write; start m4; write"),
+    ("captured", "joins_the_copy", "members=3 state=new: stop m1; clone m1; start lab; write; start m4; write"),
     ("empty", "restart_ignores_archive", "members=1 state=new archive=yes: audit; unmount m1; start m1; write"),
     ("forbidden", "bootstrap_always_allowed", "members=1 state=new forbid-bootstrap=yes: wipe m1; start m1; write"),
     ("not-restored", "restore_does_nothing", "members=3 state=auto: snapshot; crash m1; crash m2; wipe m3; start m3; stop m3; restore m3 snapshot 1 m3"),
@@ -65,7 +65,9 @@ def test_mutation(program, directory, kind, mutation, plan):
         script.write_text('#!/bin/sh\nexec %s "$@"\n' % shlex.join([sys.executable, str(HERE / "mutant.py"), mutation, str(Path(options.programs, name))]))
         script.chmod(0o700)
     Path(directory, "rusd_waldump").symlink_to(Path(options.programs, "rusd_waldump"))
-    options.programs, options.patience = str(directory), PATIENCE
+    options.programs = str(directory)
+    if kind in ("unarchived", "not-started", "not-stopped", "stuck"):
+        options.patience = PATIENCE
     outcome = fuzz.run(options, Plan.parse(plan), directory)
     check(outcome.violation, "the mutation was not caught: %s" % outcome.logs)
     check(outcome.violation.kind == kind, outcome.report())

@@ -9,13 +9,13 @@ test/operator/copies.py
 from __future__ import annotations
 
 import contextlib
-import errno
 import os
 import re
-from collections.abc import Iterator
+from typing import BinaryIO
 
 MARKER = re.compile(rb"<write (\d+)>")
 INTACT, ROTTEN = b"amount=1000", b"amount=9000"
+ZEROS = bytes(1 << 20)
 
 
 def value_of(number: int) -> bytes:
@@ -23,18 +23,11 @@ def value_of(number: int) -> bytes:
     return b"<write %d> %s <write %d>" % (number, INTACT, number)
 
 
-def extents(file: int) -> Iterator[bytes]:
-    """Skips holes, because etcd preallocates 128 MB of WAL.  Readahead would make them count as data."""
-    os.posix_fadvise(file, 0, 0, os.POSIX_FADV_RANDOM)
-    end = 0
-    try:
-        while True:
-            begin = os.lseek(file, end, os.SEEK_DATA)
-            end = os.lseek(file, begin, os.SEEK_HOLE)
-            yield os.pread(file, end - begin, begin)
-    except OSError as error:
-        if error.errno != errno.ENXIO:
-            raise
+def content(file: BinaryIO) -> bytes:
+    """etcd preallocates 128 MB of WAL files, and fills each from its start."""
+    if not file.name.endswith((".wal", ".tmp")):
+        return file.read()
+    return b"".join(iter(lambda: file.read(len(ZEROS)) or ZEROS, ZEROS))
 
 
 def writes_in(directory: str, only: str = "") -> set[int]:
@@ -46,5 +39,5 @@ def writes_in(directory: str, only: str = "") -> set[int]:
             if name != "figures" and re.search(only, os.path.relpath(path, directory)):
                 # A running server may have removed the file.
                 with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
-                    found.update(int(number) for extent in extents(f.fileno()) for number in MARKER.findall(extent))
+                    found.update(map(int, MARKER.findall(content(f))))
     return found

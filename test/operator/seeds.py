@@ -11,6 +11,7 @@ import pytest
 
 import fuzz
 from node import check
+from plan import Plan
 from tiers import seed_ranges
 
 pytestmark = pytest.mark.plain
@@ -24,6 +25,16 @@ def test_seed(program, directory, seeds):
     options = fuzz.options_for(program, os.environ.get("OLD"), SLOWDOWN)
     outcome = fuzz.run(options, fuzz.plan_for(seeds[0], options), directory)
     print(outcome.summary)
+    check(not outcome.violation, outcome.violation and outcome.report())
+
+
+@pytest.mark.slow
+def test_bad_renewal_with_members_file(program, directory):
+    """The fixed seeds have neither."""
+    fuzz.clear_environment()
+    plan = Plan.parse("members=3 state=auto tls=yes members-file=yes: renew m3 other-ca; crash m3; start m3; force m3; write; "
+                      "terminate m1; terminate m2; start m1; wipe m2; wipe m3; recover m1,m2,m3; write")
+    outcome = fuzz.run(fuzz.options_for(program, None, SLOWDOWN), plan, directory)
     check(not outcome.violation, outcome.violation and outcome.report())
 
 

@@ -171,9 +171,9 @@ def write_everywhere(world: World) -> list[Ack]:
         check_closed(world, ack.machine)
         check_content(world, ack)
         check_not_empty(world, ack)
-    for first, second in itertools.permutations(ours, 2):
+    for check, (first, second) in itertools.product((check_not_captured, check_not_split), itertools.permutations(ours, 2)):
         if first.number not in second.store and second.number not in first.store:
-            check_sides(world, first, second)
+            check(world, first, second)
     return acks
 
 
@@ -204,12 +204,16 @@ def check_not_empty(world: World, ack: Ack) -> None:
                 raise Violation("empty", "%s bootstrapped an empty cluster and reports ok, although %s" % (ack.machine.name, sign), "archive" not in sign)
 
 
-def check_sides(world: World, first: Ack, second: Ack) -> None:
+def check_not_captured(world: World, first: Ack, second: Ack) -> None:
     """Each has acknowledged a write that the other lacks."""
     names = first.machine.name, second.machine.name
     is_lab = any(write.machine is world.lab and write.history == first.history for write in world.acknowledged.values())
     if is_lab and second.machine.first_ack_at < first.machine.launched_at:
         raise Violation("captured", "%s has joined the forced copy, while %s serves the real cluster" % names)
+
+
+def check_not_split(world: World, first: Ack, second: Ack) -> None:
+    names = first.machine.name, second.machine.name
     order = list(world.is_expected)
     if first.history in order and second.history in order:
         if first.history == second.history or not world.is_expected[max(first.history, second.history, key=order.index)]:

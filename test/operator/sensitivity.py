@@ -55,6 +55,7 @@ def test_every_check_has_a_mutation():
 def test_mutation(program, directory, kind, mutation, plan):
     if "from=etcd" in plan and not shutil.which("etcd"):
         missing("etcd")
+    plan += "; write"           # a round of writes ignores a member that has no history ID yet
     fuzz.clear_environment()
     options = fuzz.options_for(program, None, SLOWDOWN)
     outcome = fuzz.run(options, Plan.parse(plan), directory)

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.plain
 SLOWDOWN = 5                    # these seeds share their core with other tests
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(1, slow=6))
+@pytest.mark.parametrize("seeds", seed_ranges(1, slow=4, long=6))
 def test_seed(program, directory, seeds):
     fuzz.clear_environment()
     options = fuzz.options_for(program, os.environ.get("OLD"), SLOWDOWN)
@@ -28,7 +28,7 @@ def test_seed(program, directory, seeds):
     check(not outcome.violation, outcome.violation and outcome.report())
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_bad_renewal_with_members_file(program, directory):
     """The fixed seeds have neither."""
     fuzz.clear_environment()

@@ -12,7 +12,7 @@ from auto import Pods, lose_volume, waits
 from certs import Authority
 from cluster import TIMERS_MS
 from node import PATIENCE, wait_until
-from ownership import peer_url, refuses_to_start
+from ownership import LISTENS_LONG, peer_url, refuses_to_start
 from recovery import RESTORE, content, site, started, top  # noqa: F401
 
 pytestmark = pytest.mark.slow
@@ -65,13 +65,17 @@ def test_stored_sign_ends_with_its_source(options):
         pods.settle()
 
 
-def test_silent_member_of_a_known_cluster(options):
+@pytest.mark.parametrize("token, row", [("etcd-cluster", "#ran-before"), ("second", "#reinstall")])
+def test_silent_member_of_a_known_cluster(options, token, row):
     with Pods(options, 3, flags=[]) as pods:
         first, second, silent = pods.all
         pods.begin(3)
         silent.stop()
         lose_volume(first)
-        refuses_to_start(pods, first, "#ran-before")
+        first.flags += ["--initial-cluster-token=" + token, LISTENS_LONG]
+        pods.launch(first)
+        first.tells(row, "it ignores the running member")
+        first.stop(signal.SIGKILL)
         lose_volume(second)
         pods.launch(second)
         refuses_to_start(pods, first, peer_url(silent) + " has not responded as empty")

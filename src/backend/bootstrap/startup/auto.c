@@ -234,9 +234,9 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 		if (action == START_BOOTSTRAP || action == START_JOIN ||
 			(action == START_RESTORE && archive_helper_restore(candidate->list)))
 			break;
+		signs_store(candidate);
 		if (action == START_REFUSE && founder != NULL)
 		{
-			signs_store(candidate);
 			log_error("failed to bootstrap", LOG_TEXT("error", candidate->reason));
 			_exit(EXIT_STOP);
 		}

@@ -228,7 +228,7 @@ StartAction
 candidate_step(Candidate *c, uint64_t now_ns)
 {
 	StartFacts *f = &c->facts;
-	bool is_quiet = true, sees_data = false;
+	bool is_quiet = true, sees_data = false, was_member = false;
 
 	if (now_ns < c->round_ns || c->next < f->count)
 		return START_WAIT;
@@ -238,6 +238,8 @@ candidate_step(Candidate *c, uint64_t now_ns)
 		is_quiet &=
 			peer->state == PEER_CLOSED || (peer->state >= PEER_SELF && peer->state <= PEER_FORBIDS);
 		sees_data |= peer->state >= PEER_HAS_SIGN;
+		was_member |= peer->state == PEER_KNOWS || (peer->state >= PEER_HALF_JOINED &&
+													c->peers[peer - f->peers].calling_ns != 0);
 	}
 	if (!is_quiet || c->quiet_ns == 0)
 		c->quiet_ns = is_quiet ? now_ns : 0;
@@ -253,7 +255,7 @@ candidate_step(Candidate *c, uint64_t now_ns)
 	c->has_changed = false;
 	(void) candidate_decide(c, now_ns);
 	/* The listed cluster has run, so its silent members may have data too. */
-	for (int i = 0; i < f->listed && c->decision.reason == REASON_RAN_BEFORE; i++)
+	for (int i = 0; i < f->listed && was_member && f->mode == MODE_NEW; i++)
 		if (f->peers[i].state < PEER_SELF)
 			f->peers[i].sign = SIGN_SEEN;
 	return c->decision.action;

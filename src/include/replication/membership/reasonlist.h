@@ -83,7 +83,7 @@ START_REASON(SIGN_BEFORE_RESTORE, "sign-before-restore", BLOCK, "One of the next
 	HAS_NO_DATA "but has seen an earlier cluster that may be ahead of the archive: <member> has connected to it or responded",
 	"start that cluster and rejoin it; if it is lost, stop this member, and remove its file earlier-cluster")
 START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has shown data",
-	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster and rejoin it" OR_BOOTSTRAP)
+	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster, before any member remove, and rejoin it" OR_BOOTSTRAP)
 START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is unknown or silent; if listed, for 10 s",
 	HAS_NO_DATA "but has seen an earlier cluster at a previous start, or in a leader's call, and <member> has not responded as empty since", CHECK_VOLUME ", or start that cluster and rejoin it" OR_BOOTSTRAP)
 START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote", "")

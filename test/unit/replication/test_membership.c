@@ -293,10 +293,12 @@ static void
 only_its_source_ends_a_sign(void **state)
 {
 	static const ProbeReport empty,
-		led = {.state = PROBE_MEMBER, .cluster_id = 1, .leader_id = 1, .last_term = 2};
+		led = {.state = PROBE_MEMBER, .cluster_id = 1, .leader_id = 1, .last_term = 2},
+		foreign = {
+			.state = PROBE_MEMBER, .token = 9, .cluster_id = 1, .leader_id = 1, .last_term = 2};
 	const Sighting endings[] = {
 		{.outcome = PROBE_ANSWERED, .report = &empty},
-		{.outcome = PROBE_ANSWERED, .report = &led, .standing = STANDING_ABSENT}};
+		{.outcome = PROBE_ANSWERED, .report = &foreign, .standing = STANDING_ABSENT}};
 	static DeclaredList list;
 	static Candidate seed = {.list = &list, .report = {.member_id = 5, .name = "a"}};
 	const uint64_t minute = UINT64_C(60000000000);
@@ -314,6 +316,13 @@ only_its_source_ends_a_sign(void **state)
 			assert_int_equal(
 				sight(&seed, (Sighting){.outcome = outcome, .report = &led}, now += minute),
 				START_REFUSE);
+		/* Its own cluster has removed it, as the first step of a replacement. */
+		assert_int_equal(
+			sight(
+				&seed,
+				(Sighting){.outcome = PROBE_ANSWERED, .report = &led, .standing = STANDING_ABSENT},
+				now += minute),
+			START_REFUSE);
 		assert_non_null(strstr(seed.reason, "http://b:1"));
 		assert_int_equal(sight(&seed, endings[i], now += minute), START_BOOTSTRAP);
 	}

@@ -191,9 +191,12 @@ candidate_take_sighting(Candidate *c, const Sighting *seen, uint64_t now_ns)
 	CandidatePeer *peer = &c->peers[c->next];
 	PeerState state = classify_sighting(c, seen);
 	bool is_listed = c->next < c->facts.listed;
-	/* A restore would fork that cluster, and take over its archive. */
+	/*
+ * A restore would fork that cluster, and take over its archive.  With its token, this is probably
+ * a member between "member remove" and "member add", whose clients would get an empty store.
+ */
 	bool has_released = !is_listed && !c->facts.restores && seen->standing == STANDING_ABSENT &&
-						report->leader_id != 0;
+						report->leader_id != 0 && report->token != c->report.token;
 
 	c->has_changed |= is_listed && (facts->state != state || facts->id != report->member_id);
 	*facts =

@@ -169,8 +169,8 @@ is_other_voter(const Raft *raft, uint32_t i)
 }
 
 /*
- * Could the members in `fit` elect a leader without this one?  Nothing is known about a silent member,
- * so it counts if one of the others is connected to a majority.
+ * Could the members in `fit` elect a leader without this one?  A disconnected member may still reach
+ * them, so it counts if one of them is connected to a majority.  A connected but silent one is stuck.
  */
 static bool
 others_can_elect(const Raft *raft, uint64_t fit)
@@ -185,7 +185,7 @@ others_can_elect(const Raft *raft, uint64_t fit)
 		if (!is_other_voter(raft, i))
 			continue;
 		if (progress->silent_ticks >= raft->options.election_ticks)
-			votes++;
+			votes += progress->is_gone;
 		else if ((fit >> i & 1) != 0)
 		{
 			votes++;

@@ -372,7 +372,12 @@ network_release(Member *member)
 			SimParcel *full = with_entries(member, parcel);
 
 			if (full == NULL)
+			{
 				sim_tell(world, member, SIM_NOT_IN_LOG, raft->index + 1, raft->last_index);
+				/* What follows the gap has to be sent again. */
+				world->links[member->number][(raft->to - SIM_FIRST_ID) % SIM_MEMBERS].entries.term =
+					0;
+			}
 			free(parcel);
 			if (full == NULL)
 				continue;

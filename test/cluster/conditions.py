@@ -84,7 +84,9 @@ def test_stalled_replication(program: str) -> None:
             raises(leader, "replication-stalled")
             raises(second)
             check(leader.get("/readyz")[0] == 200, "a leader that commits is not ready")
-            with standing_still(*leader.titled("entries to " + id_of(second))):
+            # The leader would resign if the followers could replicate to each other.
+            between = first.titled("entries to " + id_of(second)) + second.titled("entries to " + id_of(first))
+            with standing_still(*between, *leader.titled("entries to " + id_of(second))):
                 pending = client.begin("KV/Put", client.message("PutRequest", key=b"k"))
                 raises(leader, "replication-stalled", "commit-stalled")
                 is_unready(leader, "entries are not being committed")

@@ -11,7 +11,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from copies import INTACT, ROTTEN
@@ -103,9 +102,12 @@ class Mutant:
                     path.unlink()
 
     def follow_copies_nothing(self) -> None:
-        while "follow" in self.argv:
-            print("following: revision 1000, 0 behind", flush=True)
-            time.sleep(0.2)
+        """Like the real command, it reports progress periodically until SIGTERM."""
+        if "follow" in self.argv:
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+            while signal.sigtimedwait([signal.SIGTERM], 0.2) is None:
+                print("following: revision 1000, 0 behind", flush=True)
+            sys.exit(0)
 
     def switch_adds_a_key(self) -> None:
         if "--switch" in self.argv:

@@ -333,6 +333,9 @@ wanted_flush(const Consensus *c)
 		return Min(raft->hard_state_end, raft->appended);
 	if (handover_is_leaving(c) || !c->tell.is_ready || c->repair.phase == REPAIR_CATCHING_UP)
 		return raft->appended;
+	/* The idle mark that records a membership change can only follow a flush. */
+	if (c->append.wal.configuration.index != raft->configuration.index)
+		return raft->appended;
 	/*
 	 * Some entries are not flushed here, but enough other members have them.  So the next flush
 	 * commits these entries.  raft waits for it, because it then has to tell the other members.

@@ -69,7 +69,7 @@ def test_entries():
         assert entry[reason.pop()]
 
 
-@pytest.mark.parametrize("suite", SUITES, ids=lambda suite: Path(suite).stem)
+@pytest.mark.parametrize("suite", SUITES, ids=[Path(suite).stem for suite in SUITES])
 def test_suite(suite, build):
     check_suite(COMMIT, suite, build, permitted("suite", suite))
 

@@ -24,6 +24,7 @@
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "remotearchive.h"
+#include "snapshot.h"
 
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
@@ -213,8 +214,18 @@ find_backup(const char *directory, RestoreTarget target, Status (*find)(Archive 
 	return path;
 }
 
-/* Returns a date and time in milliseconds since 1970.  Ends the program if the text is wrong. */
-static uint64_t
+RestoreSource
+archive_source(const char *backup, const char *local, RestoreTarget target, bool wants_all_wal)
+{
+	if (remote_archive != NULL)
+		local = remote_archive_download(local != NULL || backup != NULL, target, wants_all_wal);
+	if (backup == NULL)
+		backup =
+			find_backup(local, target, wants_all_wal ? archive_find_oldest : archive_find_backup);
+	return (RestoreSource){.path = backup, .archive = local};
+}
+
+uint64_t
 archive_time(const char *text)
 {
 	uint64_t wall_ms;
@@ -229,34 +240,36 @@ archive_time(const char *text)
 /* ---- changes ---- */
 
 static const char *directory;
-static int64_t after;
+static const char *changes_prefix;
+static ChangeListing listing;
 
 static Flag changes_flags[] = {
 	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
-	{"after-revision", FLAG_INT, &after, "list changes after this revision", "the oldest"},
+	{"after-revision", FLAG_INT, &listing.after, "list changes after this revision", "the oldest"},
+	{"key", FLAG_TEXT, &listing.key, "list only changes of this key"},
+	{"prefix", FLAG_TEXT, &changes_prefix, "list only changes of keys with this prefix"},
+	{"times", FLAG_BOOL, &listing.has_times,
+	 "begin each line with the time in UTC, or - if it is unknown"},
 	{0}};
 
 static int
 run_changes(int argc, char **argv)
 {
-	RestoreSource source = {.archive = directory};
+	RestoreSource source;
 
-	if (remote_archive != NULL && after >= 0)
-		source.archive = directory = remote_archive_download(
-			directory != NULL || argc > 0, (RestoreTarget){.revision = after}, after == 0);
-	if (argc > 1 || directory == NULL || after < 0)
+	if (argc > 1 || (directory == NULL && remote_archive == NULL) || listing.after < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
-	if (argc == 1)
-		source.path = argv[0];
-	else if (after == 0)
-		source.path = find_backup(directory, (RestoreTarget){0}, archive_find_oldest);
-	else
-		source.path =
-			find_backup(directory, (RestoreTarget){.revision = after}, archive_find_backup);
+	if (listing.key != NULL && changes_prefix != NULL)
+		ctl_fail(EXIT_BAD_ARGS, "--key cannot be used with --prefix");
+	listing.is_prefix = changes_prefix != NULL;
+	if (listing.is_prefix)
+		listing.key = changes_prefix;
+	source = archive_source(argv[0], directory, (RestoreTarget){.revision = listing.after},
+							listing.after == 0);
 	offline_begin("changes", "info", NULL);
 	/* leave() would report an unwritable standard output again. */
-	if (!restore_list_changes(&source, after))
+	if (!restore_list_changes(&source, &listing))
 		exit(EXIT_ERROR);
 	return 0;
 }

@@ -371,7 +371,7 @@ restore_directory(const RestoreSource *source, uint64_t bump)
 }
 
 bool
-restore_list_changes(const RestoreSource *source, int64_t after)
+restore_list_changes(const RestoreSource *source, const ChangeListing *listing)
 {
 	char message[512];
 	BoltFile file;
@@ -379,12 +379,29 @@ restore_list_changes(const RestoreSource *source, int64_t after)
 
 	if (!open_source(source, &plan))
 		return false;
-	if (restore_print_changes(&plan, after, stdout, message, sizeof(message)) == RUSD_OK &&
+	if (restore_print_changes(&plan, listing, stdout, message, sizeof(message)) == RUSD_OK &&
 		fflush(stdout) == 0 && !ferror(stdout))
 		return true;
 	log_error("could not list key changes",
 			  LOG_TEXT("error", ferror(stdout) ? "could not write to standard output" : message));
 	return false;
+}
+
+bool
+restore_extract_source(const RestoreSource *source, KeyExtract *extract)
+{
+	char message[512];
+	BoltFile file;
+	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
+	Status status;
+
+	if (!open_source(source, &plan))
+		return false;
+	status = restore_extract(&plan, extract, message, sizeof(message));
+	bolt_close(&file);
+	if (status != RUSD_OK)
+		log_error("could not read the keys", LOG_TEXT("error", message));
+	return status == RUSD_OK;
 }
 
 /* ==== hashkv and export ==== */

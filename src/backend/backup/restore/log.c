@@ -8,6 +8,7 @@
 #include "rusd.h"
 
 #include <stdarg.h>
+#include <time.h>
 
 #include "api/services/logged.h"
 #include "base/utils/log.h"
@@ -273,6 +274,40 @@ is_told_too_late(const Replay *replay, const WalRecordHeader *record)
 	return false;
 }
 
+const char *
+restore_time_text(char text[UNITS_TEXT_SIZE], uint64_t wall_ms)
+{
+	time_t seconds = (time_t) (wall_ms / 1000);
+	struct tm parts;
+
+	if (wall_ms == 0 || gmtime_r(&seconds, &parts) == NULL ||
+		strftime(text, UNITS_TEXT_SIZE, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+		return "-";
+	return text;
+}
+
+/* Assigns a time to the revisions since the last call. */
+static Status
+record_time(Restore *restore, uint64_t wall_ms)
+{
+	int64_t revision = store_root(restore->store)->revision;
+	size_t count = restore->time_count;
+
+	if (!restore->keeps_times || (count > 0 && restore->times[count - 1].revision == revision))
+		return RUSD_OK;
+	/* The array doubles at each power of two. */
+	if ((count & (count - 1)) == 0)
+	{
+		RevisionTime *grown = realloc(restore->times, Max(2 * count, 1) * sizeof(*grown));
+
+		if (grown == NULL)
+			return RUSD_NO_MEMORY;
+		restore->times = grown;
+	}
+	restore->times[restore->time_count++] = (RevisionTime){revision, wall_ms};
+	return RUSD_OK;
+}
+
 static Status
 restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 {
@@ -297,7 +332,8 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 	if (kind != ENTRY_POINT)
 		return RUSD_OK;
 	replay->reached_ms = point->wall_ms;
-	return restore_replay_check_point(replay, point);
+	status = restore_replay_check_point(replay, point);
+	return status == RUSD_OK ? record_time(restore, point->wall_ms) : status;
 }
 
 /* Otherwise a long log would need memory for everything that was ever written. */
@@ -401,7 +437,7 @@ report_reached(const Replay *replay)
 
 /*
  * It is an error if the replay has not reached the revision that the user wants.  If it has not
- * reached the time that the user wants, there is only a warning.
+ * reached the time that the user wants, a restore only warns.
  */
 static Status
 restore_replay_check_target(const Replay *replay)
@@ -409,6 +445,7 @@ restore_replay_check_target(const Replay *replay)
 	const Restore *restore = replay->restore;
 	const RestoreTarget *target = &restore->plan->archive->target;
 	int64_t revision = store_root(restore->store)->revision;
+	char reached[UNITS_TEXT_SIZE];
 
 	if (target->revision != 0 && revision != target->revision)
 		return restore_fail(
@@ -416,6 +453,13 @@ restore_replay_check_target(const Replay *replay)
 			target->revision,
 			revision < target->revision ? "the archive ends at" : "the backup is already at",
 			revision);
+	if (restore->plan->archive->ends_early && restore->needs_target_time)
+		return restore_fail(restore, RUSD_NOT_FOUND,
+							"the archive ends before the target time, at revision %" PRId64
+							" (%s): wait for the next WAL part, or use --to-revision",
+							revision,
+							replay->reached_ms != 0 ? restore_time_text(reached, replay->reached_ms)
+													: "the last backup");
 	if (restore->plan->archive->ends_early)
 		log_warn("the archive ends before the target time: restoring all of it",
 				 LOG_INTEGER("revision", revision));
@@ -471,7 +515,10 @@ restore_replay(Restore *restore)
 	replay->revisions[restore->index % REVISIONS_KEPT] = store_root(restore->store)->revision;
 	replay->target_revision = feed == NULL ? restore->plan->archive->target.revision : 0;
 	replay->is_done = replay->target_revision == store_root(restore->store)->revision;
-	status = feed != NULL ? apply_feed(replay, feed) : apply_all(replay);
+	/* A backup does not record when its changes were made. */
+	status = record_time(restore, 0);
+	if (status == RUSD_OK)
+		status = feed != NULL ? apply_feed(replay, feed) : apply_all(replay);
 	if (status == RUSD_OK && feed == NULL)
 		status = restore_replay_check_target(replay);
 	free(replay);

@@ -1,7 +1,7 @@
 /*
  * restore.c
  *	  Puts the content of an etcd file into a new store, and makes a member of it, a hash, or a list of
- *	  changes.
+ *	  keys or changes.
  *
  * src/backend/backup/restore/restore.c
  */
@@ -27,6 +27,7 @@
 #include "storage/store/auth.h"
 #include "storage/store/history.h"
 #include "storage/store/import.h"
+#include "storage/store/range.h"
 
 /* ==== memory and store ==== */
 
@@ -238,6 +239,7 @@ restore_finish(Restore *restore, Status status)
 	if (restore->shm != NULL)
 		shm_destroy(restore->shm);
 	etcdlog_close(&restore->log);
+	free(restore->times);
 	if (status == RUSD_DAMAGED && restore->message[0] == '\0')
 		(void) restore_fail(restore, status, "%s", restore->plan->file->message);
 	if (status != RUSD_OK && restore->message[0] == '\0')
@@ -784,33 +786,94 @@ restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *
 	return status;
 }
 
+/* Builds a store without members.  The snapshot is valid until restore_finish(). */
+static Status
+restore_for_reading(Restore *restore, Snapshot *snapshot)
+{
+	Shm *shm;
+	Status status;
+
+	restore->message[0] = '\0';
+	status = restore_open_log(restore);
+	if (status == RUSD_OK)
+		status = restore_begin_memory(restore, &shm);
+	if (status != RUSD_OK)
+		return status;
+	status = restore_begin_store(restore, shm);
+	if (status == RUSD_OK)
+		status = restore_set_level(restore);
+	if (status == RUSD_OK)
+		status = restore_content(restore);
+	if (status == RUSD_OK)
+		store_import_snapshot(restore->store, snapshot);
+	return status;
+}
+
 Status
 restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash, char *message,
 			 size_t message_size)
 {
 	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
-	Shm *shm;
-	Status status;
+	Snapshot snapshot;
+	Status status = restore_for_reading(&restore, &snapshot);
 
-	message[0] = '\0';
-	status = restore_open_log(&restore);
 	if (status == RUSD_OK)
-		status = restore_begin_memory(&restore, &shm);
+		status = restore_hash_snapshot(&snapshot, revision, hash);
+	return restore_finish(&restore, status);
+}
+
+/* ==== a list of keys ==== */
+
+static Status
+extract_range(const Restore *restore, const Snapshot *snapshot, const KeyExtract *extract,
+			  const RestoreRange *range)
+{
+	RangeSpec spec = {.key = range->key,
+					  .range_end = range->range_end,
+					  .view_main = extract->revision + 1,
+					  .field_tag = RESTORE_KEY_TAG};
+	RangeReader *reader;
+	uint64_t left;
+	Status status = range_open(snapshot, &spec, &reader);
+
+	if (status != RUSD_OK)
+		return status;
+	status = range_measure(reader, &(int64_t){0}, &left, &(bool){false});
+	while (status == RUSD_OK && left > 0)
+	{
+		uint8_t buffer[PAGE_BYTES];
+		size_t got = 0;
+
+		status = range_pull(reader, buffer, sizeof(buffer), &got);
+		if (status == RUSD_OK && fwrite(buffer, 1, got, extract->output) != got)
+			status = restore_fail(restore, RUSD_IO, "could not write a temporary file in %s: %s",
+								  restore->plan->scratch, strerror(errno));
+		left -= got;
+	}
+	range_close(reader);
+	return status;
+}
+
+Status
+restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message, size_t message_size)
+{
+	Restore restore = {
+		.plan = plan, .needs_target_time = true, .message = message, .message_size = message_size};
+	Snapshot snapshot;
+	Status status = restore_for_reading(&restore, &snapshot);
+
 	if (status != RUSD_OK)
 		return restore_finish(&restore, status);
-	status = restore_begin_store(&restore, shm);
-	if (status == RUSD_OK)
-		status = restore_set_level(&restore);
-	if (status == RUSD_OK)
-		status = restore_content(&restore);
-	if (status == RUSD_OK)
-	{
-		Snapshot snapshot;
-
-		store_import_snapshot(restore.store, &snapshot);
-		status = restore_hash_snapshot(&snapshot, revision, hash);
-	}
-
+	if (!restore_place(plan->file, &(uint64_t){0}, &extract->cluster_id))
+		extract->cluster_id = 0;
+	if (extract->revision == 0)
+		extract->revision = snapshot.root.revision;
+	if (extract->revision > snapshot.root.revision || extract->revision < snapshot.root.compacted)
+		status = restore_fail(&restore, RUSD_NOT_FOUND,
+							  "the snapshot has only revisions %" PRId64 " to %" PRId64,
+							  Max(snapshot.root.compacted, 1), snapshot.root.revision);
+	for (size_t i = 0; i < extract->range_count && status == RUSD_OK; i++)
+		status = extract_range(&restore, &snapshot, extract, &extract->ranges[i]);
 	return restore_finish(&restore, status);
 }
 
@@ -839,9 +902,23 @@ print_text(FILE *output, Bytes bytes)
 	}
 }
 
-static Status
-restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Change *change)
+static bool
+is_listed(const ChangeListing *listing, Bytes key)
 {
+	size_t length;
+
+	if (listing->key == NULL)
+		return true;
+	length = strlen(listing->key);
+	return (listing->is_prefix ? key.length >= length : key.length == length) &&
+		   memcmp(key.data, listing->key, length) == 0;
+}
+
+static Status
+restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Change *change,
+							 const ChangeListing *listing, uint64_t wall_ms)
+{
+	char when[UNITS_TEXT_SIZE];
 	ItemEncoder encoder;
 	RecordKeyValue record;
 	uint64_t length;
@@ -856,8 +933,10 @@ restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Chang
 	status = history_read(&encoder, snapshot, bytes, length);
 	if (status == RUSD_OK)
 		status = record_key_value((Bytes){bytes, length}, &record);
-	if (status == RUSD_OK)
+	if (status == RUSD_OK && is_listed(listing, record.key))
 	{
+		if (listing->has_times)
+			(void) fprintf(output, "%s\t", restore_time_text(when, wall_ms));
 		(void) fprintf(output, "%" PRId64 "\t%s\t", change->main,
 					   change->is_delete ? "DELETE" : "PUT");
 		print_text(output, record.key);
@@ -870,11 +949,14 @@ restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Chang
 }
 
 static Status
-restore_changes_print_all(const Restore *restore, Shm *shm, int64_t after, FILE *output)
+restore_changes_print_all(const Restore *restore, Shm *shm, const ChangeListing *listing,
+						  FILE *output)
 {
 	PageAccess access = {.shm = shm, .area = shm->areas[PROC_APPLIER], .slot = PROC_APPLIER};
 	Snapshot snapshot;
 	ChangeWalk walk;
+	int64_t after = listing->after;
+	size_t point = 0;
 	Status status = snapshot_pin(&access, &snapshot);
 
 	if (status != RUSD_OK)
@@ -889,7 +971,11 @@ restore_changes_print_all(const Restore *restore, Shm *shm, int64_t after, FILE 
 	for (status = changes_first(&walk, &snapshot, after + 1); status == RUSD_OK;
 		 status = changes_next(&walk))
 	{
-		status = restore_changes_print_change(output, &snapshot, &walk.change);
+		while (point < restore->time_count && restore->times[point].revision < walk.change.main)
+			point++;
+		status = restore_changes_print_change(
+			output, &snapshot, &walk.change, listing,
+			point < restore->time_count ? restore->times[point].wall_ms : 0);
 		if (status != RUSD_OK)
 			break;
 	}
@@ -898,11 +984,14 @@ restore_changes_print_all(const Restore *restore, Shm *shm, int64_t after, FILE 
 }
 
 Status
-restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output, char *message,
-					  size_t message_size)
+restore_print_changes(const RestorePlan *plan, const ChangeListing *listing, FILE *output,
+					  char *message, size_t message_size)
 {
-	Restore restore = {
-		.plan = plan, .keeps_history = true, .message = message, .message_size = message_size};
+	Restore restore = {.plan = plan,
+					   .keeps_history = true,
+					   .keeps_times = listing->has_times,
+					   .message = message,
+					   .message_size = message_size};
 	Shm *shm;
 	Status status;
 
@@ -912,6 +1001,6 @@ restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output, char
 		return restore_finish(&restore, status);
 	status = restore_fill(&restore, shm);
 	if (status == RUSD_OK)
-		status = restore_changes_print_all(&restore, shm, after, output);
+		status = restore_changes_print_all(&restore, shm, listing, output);
 	return restore_finish(&restore, status);
 }

@@ -8,9 +8,17 @@
 #define RESTORE_INT_H
 
 #include "backup/restore/restore.h"
+#include "base/utils/units.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "storage/store/store.h"
+
+/* The changes up to this revision were made by this time. */
+typedef struct RevisionTime
+{
+	int64_t revision;
+	uint64_t wall_ms; /* 0: unknown */
+} RevisionTime;
 
 typedef struct Restore
 {
@@ -22,6 +30,10 @@ typedef struct Restore
 	uint64_t index;                  /* index of the last entry that was applied */
 	/* Old versions are kept, even if an entry of the log compacts them. */
 	bool keeps_history;
+	bool needs_target_time; /* the archive must not end before it */
+	bool keeps_times;
+	RevisionTime *times; /* ascending; restore_finish() frees them */
+	size_t time_count;
 	char *message;
 	size_t message_size;
 } Restore;
@@ -37,6 +49,8 @@ extern Status restore_entry(Restore *restore, uint32_t kind, Bytes payload, Stat
 /* Does the same with an entry that consists of a body and strings. */
 extern Status restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
 							uint32_t count, Status *verdict);
+/* Formats a time as RFC 3339 in UTC, or 0 as "-". */
+extern const char *restore_time_text(char text[UNITS_TEXT_SIZE], uint64_t wall_ms);
 /* Imports all key versions of the file.  Its leases must be in the store. */
 extern Status restore_keys(Restore *restore);
 /*

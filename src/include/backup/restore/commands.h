@@ -24,8 +24,9 @@ typedef struct RestoreSource
 
 /* Creates the member in config.data_dir.  `bump` is added to the revision (BOOT-39). */
 extern bool restore_directory(const RestoreSource *source, uint64_t bump);
-/* Prints the key changes after a revision to standard output. */
-extern bool restore_list_changes(const RestoreSource *source, int64_t after);
+/* Prints the key changes to standard output. */
+extern bool restore_list_changes(const RestoreSource *source, const ChangeListing *listing);
+extern bool restore_extract_source(const RestoreSource *source, KeyExtract *extract);
 
 /*
  * These two read the stopped rusd member in config.data_dir, the first only if source->path is NULL.

@@ -95,12 +95,45 @@ extern Status restore_hash(const RestorePlan *plan, int64_t revision, RestoredHa
 /* Hashes the keys of a snapshot, until that is done. */
 extern Status restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *hash);
 
+/* As in a Range request. */
+typedef struct RestoreRange
+{
+	Bytes key;
+	Bytes range_end;
+} RestoreRange;
+
+/* Protobuf field 2, length-delimited, like RangeResponse.kvs. */
+#define RESTORE_KEY_TAG 0x12
+
+typedef struct KeyExtract
+{
+	const RestoreRange *ranges;
+	size_t range_count;
+	FILE *output;        /* receives RESTORE_KEY_TAG, a varint length and a KeyValue per key */
+	int64_t revision;    /* to read at; 0 is replaced by the newest one */
+	uint64_t cluster_id; /* result; 0: the file does not record it */
+} KeyExtract;
+
 /*
- * Prints a line for each change after the revision `after`: revision, PUT or DELETE, key, value,
- * with tabs between them.  Bytes that are not printable text become \xNN.  Uses only plan->file and
- * plan->archive.
+ * Writes the keys of each range in ascending order.  Unlike a restore, it fails if the archive ends
+ * before the target time.  Uses only plan->file and plan->archive.
  */
-extern Status restore_print_changes(const RestorePlan *plan, int64_t after, FILE *output,
-									char *message, size_t message_size);
+extern Status restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message,
+							  size_t message_size);
+
+typedef struct ChangeListing
+{
+	int64_t after;   /* only later revisions */
+	const char *key; /* only this key; NULL: all */
+	bool is_prefix;
+	bool has_times; /* each line begins with the time of the next point in the archive, or "-" */
+} ChangeListing;
+
+/*
+ * Prints a line for each change: revision, PUT or DELETE, key, value, with tabs between them.  Bytes
+ * that are not printable text become \xNN.  Uses only plan->file and plan->archive.
+ */
+extern Status restore_print_changes(const RestorePlan *plan, const ChangeListing *listing,
+									FILE *output, char *message, size_t message_size);
 
 #endif /* RESTORE_RESTORE_H */

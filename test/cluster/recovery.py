@@ -375,16 +375,17 @@ def test_forcing_and_retention(site):
     wait_until(lambda: len(pods.files(".db")) > 1, "a second backup")
     lose_volume(pods.all[1])
     seed.stop()
-    newest = pods.files(".db")[-1]
+    older = pods.files("")
     seed.flags += ["--force-new-cluster", "--backup-keep=1"]
     pods.begin(2)
     pods.backed_up(2)
-    wait_until(lambda: pods.files(".db", 0) == [newest], "only the last backup of the old history remains")
+    first = pods.files(".db")[0]
     pods.put(b"key-2")
+    wait_until(lambda: not first.exists(), "the new history expires its own backup")
     seed.stop()
     seed.flags.remove("--force-new-cluster")
     assert pods.come_back()[0] == [b"key-1", b"key-2"]
-    assert newest.exists()
+    assert pods.files("", 0) == older
 
 
 def test_copy_next_to_its_original(site):

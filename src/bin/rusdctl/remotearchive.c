@@ -71,7 +71,7 @@ remote_archive_record(const Catalog *catalog, bool has_succeeded)
 							  catalog_remove_marker(catalog, MARKER_REHEARSAL_FAILED, "")
 						: catalog_put_marker(catalog, MARKER_REHEARSAL_FAILED, "")))
 		ctl_fail(EXIT_ERROR, "could not record the rehearsal in --archive-remote: %s",
-				 catalog->rclone->message);
+				 catalog->storage->message);
 	if (has_succeeded)
 		printf("The latest backup and the WAL after it restore\n");
 }
@@ -116,7 +116,7 @@ static const char *
 remote_archive_fetch(const char *scratch, const char *token, RestoreTarget target,
 					 FetchPurpose purpose)
 {
-	static Rclone rclone;
+	static Storage storage;
 	static Catalog catalog;
 	char *directory = ctl_printf("%s/rusd-archive.XXXXXX", scratch);
 	Fetch fetch = {.catalog = &catalog,
@@ -125,11 +125,11 @@ remote_archive_fetch(const char *scratch, const char *token, RestoreTarget targe
 				   .purpose = purpose,
 				   .warn = remote_archive_warn};
 
-	rclone = (Rclone){.program = remote_archive_program, .remote = remote_archive};
+	storage = storage_remote(remote_archive_program, remote_archive);
 	/* If it is ignored, the kernel discards the exit status of children. */
 	(void) signal(SIGCHLD, SIG_DFL);
-	if (!catalog_read(&catalog, &rclone, token))
-		ctl_fail(EXIT_ERROR, "could not read --archive-remote: %s", rclone.message);
+	if (!catalog_read(&catalog, &storage, token))
+		ctl_fail(EXIT_ERROR, "could not read --archive-remote: %s", storage.message);
 	if (token == NULL && catalog.has_other_token)
 		ctl_fail(EXIT_ERROR, "--archive-remote has clusters with different tokens: %s",
 				 purpose == FETCH_REHEARSAL ? "set --initial-cluster-token"

@@ -8,7 +8,7 @@
 #define ARCHIVER_INT_H
 
 #include "backup/archiver/archiver.h"
-#include "backup/archiver/catalog.h"
+#include "backup/catalog/catalog.h"
 #include "base/ipc/shmem.h"
 #include "base/port/fs.h"
 #include "replication/history/identity.h"

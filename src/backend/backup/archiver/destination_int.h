@@ -19,7 +19,7 @@ typedef struct DestinationVisit
 	const Destination *place;
 	const char *name; /* of the file to copy; "" for a check */
 	int directory;
-	Rclone *rclone;      /* replaces `directory` for --archive-remote; else NULL */
+	Storage *storage;    /* replaces `directory` for --archive-remote; else NULL */
 	bool has_refusal;    /* from the last contents_read() */
 	ArchivedFile *files; /* from the last contents_read(), sorted by first_index */
 	uint32_t count;
@@ -48,7 +48,7 @@ written_ns(const struct stat *st)
 /* ---- contents.c ---- */
 /* Lists all parts and backups, or logs why it cannot.  The other functions use that list. */
 extern bool contents_read(DestinationVisit *visit);
-/* Opens a part for mapping.  Returns -1 with errno, or with the message of visit->rclone. */
+/* Opens a part for mapping.  Returns -1 with errno, or with the message of visit->storage. */
 extern int contents_open_part(const DestinationVisit *visit, const char *name);
 /* Returns the highest index of a backup, or 0. */
 extern uint64_t contents_newest_backup(const DestinationVisit *visit);

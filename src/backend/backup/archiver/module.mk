@@ -4,7 +4,5 @@ SERVER_OBJS += src/backend/backup/archiver/owner.o
 SERVER_OBJS += src/backend/backup/archiver/parts.o
 SERVER_OBJS += src/backend/backup/archiver/destination.o
 SERVER_OBJS += src/backend/backup/archiver/sending.o
-SERVER_OBJS += src/backend/backup/archiver/catalog.o
-SERVER_OBJS += src/backend/backup/archiver/rclone.o
 SERVER_OBJS += src/backend/backup/archiver/upload.o
 

@@ -55,12 +55,12 @@ owner_refused(const DestinationVisit *visit, const char *why)
 	int file;
 
 	log_error("archiving has stopped", LOG_TEXT("directory", visit->place->directory),
-			  LOG_TEXT("error", visit->rclone != NULL ? OTHER_COPY : why));
+			  LOG_TEXT("error", visit->storage != NULL ? OTHER_COPY : why));
 	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, visit->place->cluster_id);
-	if (visit->rclone != NULL)
+	if (visit->storage != NULL)
 	{
-		if (!rclone_touch(visit->rclone, visit->place->directory, name))
-			(void) destination_fail(visit, visit->rclone->message);
+		if (!storage_touch(visit->storage, visit->place->directory, name))
+			(void) destination_fail(visit, visit->storage->message);
 		return SEND_FOREIGN;
 	}
 	file = openat(visit->directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -176,8 +176,8 @@ compare_part(const DestinationVisit *visit, const PartHeader *own, const Archive
 
 	if (file >= 0)
 		close(file);
-	else if (visit->rclone != NULL)
-		return owner_failed(visit, visit->rclone->message);
+	else if (visit->storage != NULL)
+		return owner_failed(visit, visit->storage->message);
 	/* Another member may have expired it. */
 	if (error != 0 && error != ENOENT)
 		return owner_failed(visit, strerror(error));

@@ -41,15 +41,15 @@ typedef struct Upload
 static SendResult
 upload_failed(const Upload *upload)
 {
-	(void) destination_fail(&upload->visit, upload->visit.rclone->message);
+	(void) destination_fail(&upload->visit, upload->visit.storage->message);
 	return SEND_FAILED;
 }
 
 static bool
 upload_file(const Upload *upload, bool replaces)
 {
-	return rclone_upload(upload->visit.rclone, upload->staging, upload->visit.name,
-						 upload->state->directory, replaces);
+	return storage_put(upload->visit.storage, upload->state->directory, upload->visit.name,
+					   upload->staging, replaces) != PUT_FAILED;
 }
 
 /* ---- checks ---- */
@@ -59,7 +59,7 @@ upload_find_directory(Upload *upload, uint64_t history_id)
 {
 	RemoteState *state = upload->state;
 
-	if (!catalog_read(&upload->catalog, upload->visit.rclone, config.initial_cluster_token))
+	if (!catalog_read(&upload->catalog, upload->visit.storage, config.initial_cluster_token))
 		return false;
 	upload->own_exists = catalog_find(&upload->catalog, history_id, &upload->own);
 	if (!upload->own_exists || state->history_id != history_id ||
@@ -119,7 +119,7 @@ upload_check_rivals(const Upload *upload)
 		upload->state->is_superseded = true;
 		log_error(ADVICE_TWO_HISTORIES, LOG_TEXT("directory", upload->own.name),
 				  LOG_TEXT("other-directory", other->name));
-		if (!rclone_touch(catalog->rclone, other->name, name))
+		if (!storage_touch(catalog->storage, other->name, name))
 			return false;
 	}
 	return true;
@@ -178,28 +178,6 @@ upload_check(Upload *upload)
 
 /* ---- backups ---- */
 
-/* [archive-13]  An older history keeps its newest intact backup, and the WAL after it. */
-static void
-upload_expire_older(const Upload *upload)
-{
-	const CatalogHistory *histories = upload->catalog.histories;
-
-	for (uint32_t i = 0;
-		 i < upload->catalog.history_count && histories[i].sequence < upload->own.sequence; i++)
-	{
-		Destination place = *upload->visit.place;
-		DestinationVisit visit = {.place = &place, .name = "", .rclone = upload->visit.rclone};
-
-		place.directory = histories[i].name;
-		place.keep = 1;
-		/* Expiry downloads a backup to verify it, so look first whether anything precedes it. */
-		if (contents_read(&visit) && visit.count > 0 && !visit.has_refusal &&
-			visit.files[0].last_index < contents_newest_backup(&visit))
-			(void) contents_expire(&visit);
-		free(visit.files);
-	}
-}
-
 static SendResult
 upload_backup(Upload *upload, int from, uint64_t index)
 {
@@ -213,9 +191,7 @@ upload_backup(Upload *upload, int from, uint64_t index)
 		return SEND_DONE;
 	if (!upload_file(upload, true))
 		return upload_failed(upload);
-	if (visit->place->keep != 0 && contents_read(visit) && contents_expire(visit) &&
-		!visit->has_refusal)
-		upload_expire_older(upload);
+	(void) contents_expire(visit);
 	return SEND_DONE;
 }
 
@@ -226,14 +202,14 @@ static SendResult
 upload_part(const Upload *upload, int from)
 {
 	const DestinationVisit *visit = &upload->visit;
-	Rclone first_attempt;
+	Storage first_attempt;
 	const PartHeader *own = NULL, *other = NULL;
 	SendResult result = SEND_FAILED;
 	int there;
 
 	if (upload_file(upload, false))
 		return SEND_DONE;
-	first_attempt = *visit->rclone;
+	first_attempt = *visit->storage;
 	there = contents_open_part(visit, visit->name);
 	if (there < 0 || !owner_map_part(there, &other) || !owner_map_part(from, &own) || own == NULL)
 		(void) destination_fail(visit, first_attempt.message);
@@ -283,8 +259,8 @@ upload_staged(Upload *upload, uint64_t history_id)
 SendResult
 upload_send(Destination *place, uint64_t history_id, const char *name, RemoteState *state)
 {
-	Rclone rclone = {.program = config.rclone_program, .remote = config.archive_remote};
-	Upload upload = {.visit = {.place = place, .name = name, .directory = -1, .rclone = &rclone},
+	Storage storage = storage_remote(config.rclone_program, config.archive_remote);
+	Upload upload = {.visit = {.place = place, .name = name, .directory = -1, .storage = &storage},
 					 .state = state};
 	SendResult result;
 

@@ -96,7 +96,7 @@ static Status
 fetch_download(FetchHistory *history)
 {
 	Fetch *fetch = history->fetch;
-	Rclone *rclone = fetch->catalog->rclone;
+	Storage *storage = fetch->catalog->storage;
 	const ArchivedFiles *listed = &history->listed;
 	char *names = archived_names(listed->files, listed->count, fetch_is_missing, history);
 	char name[PART_NAME_BYTES];
@@ -104,10 +104,10 @@ fetch_download(FetchHistory *history)
 
 	if (names == NULL)
 		return fetch_fail(fetch, RUSD_NO_MEMORY, "out of memory");
-	good = rclone_download(rclone, fetch->history, names, fetch->directory);
+	good = storage_download(storage, fetch->history, names, fetch->directory);
 	free(names);
 	if (!good)
-		return fetch_fail(fetch, RUSD_IO, "%s", rclone->message);
+		return fetch_fail(fetch, RUSD_IO, "%s", storage->message);
 	for (const ArchivedFile *file = listed->files; file < listed->files + listed->count; file++)
 	{
 		/* Without its last parts, an archive would look complete. */
@@ -165,18 +165,6 @@ fetch_try_backup(FetchHistory *history)
 
 /* ---- one history ---- */
 
-/* Returns the last index that the parts reach from the backup without a gap. */
-static uint64_t
-fetch_reach(const ArchivedFiles *listed, const ArchivedFile *backup)
-{
-	uint64_t reached = backup->last_index;
-
-	for (uint32_t i = 0; i < listed->count && listed->files[i].first_index <= reached + 1; i++)
-		if (!listed->files[i].is_backup)
-			reached = Max(reached, listed->files[i].last_index);
-	return reached;
-}
-
 /* Returns the position after the newest backup that is worth a download, or 0 if there is none. */
 static uint32_t
 fetch_first_candidate(const Fetch *fetch, const ArchivedFiles *listed)
@@ -194,7 +182,7 @@ fetch_first_candidate(const Fetch *fetch, const ArchivedFiles *listed)
 			file->stored_ns / 1000000 <= fetch->target.wall_ms)
 			end = i + 1;
 		if (fetch->purpose == FETCH_ALL_WAL &&
-			fetch_reach(listed, file) >= listed->files[listed->count - 1].last_index)
+			archived_reach(listed, file->last_index) >= listed->files[listed->count - 1].last_index)
 			break;
 	}
 	return end;
@@ -215,7 +203,7 @@ fetch_choose_backup(FetchHistory *history)
 		history->backup = &listed->files[i - 1];
 		if (!history->backup->is_backup)
 			continue;
-		if (fetch_reach(listed, history->backup) < history->corrupt_index)
+		if (archived_reach(listed, history->backup->last_index) < history->corrupt_index)
 			break;
 		status = fetch_try_backup(history);
 		if (status != RUSD_NOT_FOUND &&
@@ -264,15 +252,15 @@ fetch_check_listing(const FetchHistory *history)
 static Status
 fetch_history(Fetch *fetch, const char *name, bool is_newest)
 {
-	FetchHistory history = {.fetch = fetch};
-	Rclone *rclone = fetch->catalog->rclone;
+	FetchHistory history = {.fetch = fetch, .listed.parts_max = INT32_MAX};
+	Storage *storage = fetch->catalog->storage;
 	char path[PATH_MAX];
 	Status status;
 
 	(void) snprintf(fetch->history, sizeof(fetch->history), "%s", name);
-	status = archived_list(rclone, name, &history.listed)
+	status = archived_list(storage, name, &history.listed)
 				 ? fetch_check_listing(&history)
-				 : fetch_fail(fetch, RUSD_IO, "%s", rclone->message);
+				 : fetch_fail(fetch, RUSD_IO, "%s", storage->message);
 	if (status == RUSD_OK)
 		status = fetch_choose_backup(&history);
 	/* The time may lie in the expired part of a later history. */

@@ -97,7 +97,7 @@ recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
 	for (uint32_t i = catalog->history_count; i > 0 && end->count == 0; i--)
 	{
 		ArchivedFiles listed = {.count = 0};
-		bool good = archived_list(catalog->rclone, catalog->histories[i - 1].name, &listed);
+		bool good = archived_list(catalog->storage, catalog->histories[i - 1].name, &listed);
 
 		end->sequence = catalog->histories[i - 1].sequence;
 		end->count = listed.count;
@@ -105,7 +105,7 @@ recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
 			end->stored_ns = Max(end->stored_ns, listed.files[k].stored_ns);
 		free(listed.files);
 		if (!good)
-			return recover_fail(recovery, "%s", catalog->rclone->message);
+			return recover_fail(recovery, "%s", catalog->storage->message);
 	}
 	return true;
 }
@@ -289,7 +289,7 @@ recover_install(Recovery *recovery, const Catalog *catalog, const char *members,
 	}
 	/* [restore-8] No client may see the revision before the archive has it. */
 	if (!catalog_put_restore(catalog, recovery->revision, recovery->target))
-		return recover_fail(recovery, "%s", catalog->rclone->message);
+		return recover_fail(recovery, "%s", catalog->storage->message);
 	result = my_fs->rename(my_fs, RECOVER_MEMBER, DATADIR_RECOVERED);
 	if (result == 0)
 		result = my_fs->sync_dir(my_fs, ".");
@@ -384,7 +384,7 @@ recover_compare(const Catalog *catalog, ArchiveReply *reply)
 		uint64_t last = is_own ? 0 : UINT64_MAX;
 
 		is_reached |= is_own;
-		good = !is_reached || archived_list(catalog->rclone, catalog->histories[i].name, &listed);
+		good = !is_reached || archived_list(catalog->storage, catalog->histories[i].name, &listed);
 		for (uint32_t k = 0; k < listed.count; k++)
 		{
 			has_backup |= listed.files[k].is_backup;
@@ -401,14 +401,14 @@ void
 recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 {
 	static Recovery *recovery;
-	Rclone rclone = {.program = config.rclone_program, .remote = config.archive_remote};
+	Storage storage = storage_remote(config.rclone_program, config.archive_remote);
 	Catalog catalog;
 
 	if (recovery == NULL)
 		recovery = mmap(NULL, sizeof(*recovery), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 						-1, 0);
 	Check(recovery != MAP_FAILED);
-	if (catalog_read(&catalog, &rclone, config.initial_cluster_token) &&
+	if (catalog_read(&catalog, &storage, config.initial_cluster_token) &&
 		recover_compare(&catalog, reply))
 		recover_classify(&catalog, reply);
 	else
@@ -416,7 +416,7 @@ recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text),
 						"cannot read --archive-remote, whose bucket or directory must exist (%s)",
-						rclone.message);
+						storage.message);
 	}
 	if (reply->state == ARCHIVE_RESTORABLE)
 		recover_step(recovery, &catalog, request, reply);

@@ -7,7 +7,7 @@
 #ifndef RESTORE_FETCH_H
 #define RESTORE_FETCH_H
 
-#include "backup/archiver/catalog.h"
+#include "backup/catalog/catalog.h"
 #include "backup/restore/archive.h"
 
 typedef enum FetchPurpose

@@ -1,50 +1,17 @@
 /*
  * catalog.h
- *	  The histories and markers in --archive-remote, and the files of a history.  Shared with rusdctl.
+ *	  The histories and markers at the top level of an archive.  Shared with rusdctl.
  *
- * archiver/README describes the layout.  If a function fails, the Rclone's message says why.
+ * doc/formats/archive.md describes the layout.  If a function fails, the storage's message says why.
  *
- * src/include/backup/archiver/catalog.h
+ * src/include/backup/catalog/catalog.h
  */
-#ifndef ARCHIVER_CATALOG_H
-#define ARCHIVER_CATALOG_H
+#ifndef CATALOG_CATALOG_H
+#define CATALOG_CATALOG_H
 
-#include "backup/archiver/rclone.h"
-#include "base/format/part.h"
+#include "backup/catalog/contents.h"
 
 #define CATALOG_NAME_BYTES 112
-
-/* ---- the files of one history ---- */
-
-typedef struct ArchivedFile
-{
-	uint64_t first_index; /* of a backup: the same as last_index */
-	uint64_t last_index;
-	bool is_backup;
-	uint64_t bytes; /* this and the next only from a listing by rclone */
-	uint64_t stored_ns;
-} ArchivedFile;
-
-/* The caller zeroes it, and frees `files`. */
-typedef struct ArchivedFiles
-{
-	ArchivedFile *files;
-	uint32_t count;
-	char refusal[PART_NAME_BYTES]; /* the name of an ARCHIVE_REFUSED file, or "" */
-} ArchivedFiles;
-
-/* An RcloneVisitor for ArchivedFiles.  It ignores other names. */
-extern bool archived_add(void *files, const RcloneEntry *entry);
-/* Sorts by first_index. */
-extern void archived_sort(ArchivedFiles *found);
-extern bool archived_list(Rclone *rclone, const char *directory, ArchivedFiles *found);
-extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
-/* Returns the names of the chosen files, one per line, or NULL.  The caller frees them. */
-extern char *archived_names(const ArchivedFile *files, uint32_t count,
-							bool (*is_chosen)(const ArchivedFile *file, const void *arg),
-							const void *arg);
-
-/* ---- the top level ---- */
 
 typedef struct CatalogHistory
 {
@@ -61,7 +28,8 @@ typedef struct CatalogMarker
 
 typedef struct Catalog
 {
-	Rclone *rclone;
+	Storage *storage;
+	uint64_t read_ns;          /* when the listing began, by the monotonic clock */
 	uint64_t token;            /* a digest of --initial-cluster-token; 0: none is known */
 	CatalogHistory *histories; /* with that token, oldest first */
 	uint32_t history_count;
@@ -73,10 +41,17 @@ typedef struct Catalog
 } Catalog;
 
 /* With a NULL token, it takes that of any history.  Call catalog_free() even after a failure. */
-extern bool catalog_read(Catalog *catalog, Rclone *rclone, const char *token);
+extern bool catalog_read(Catalog *catalog, Storage *storage, const char *token);
 extern void catalog_free(Catalog *catalog);
 /* Finds the directory of a history, or returns false and chooses one that follows all others. */
 extern bool catalog_find(const Catalog *catalog, uint64_t id, CatalogHistory *history);
+extern CatalogHistory catalog_next_history(const Catalog *catalog, uint64_t id);
+
+/*
+ * "rusdctl snapshot choose" makes a history the newest by creating another directory for it, with
+ * this empty file.  Until that has a backup, the history's previous directory stands in for it.
+ */
+#define ARCHIVE_CHOSEN "chosen"
 
 /* Markers are empty files.  `detail` is "" except for MARKER_TARGET. */
 #define MARKER_BEGUN "begun"
@@ -98,10 +73,48 @@ typedef struct CatalogRestores
 	int64_t revision;     /* the highest at which a restored cluster has begun, or 0 */
 	bool is_target_used;  /* the history may descend from a restore to the target */
 	bool has_later_start; /* a cluster was restored after the history began */
+	uint64_t later_ns;    /* when it was last, by the clock of the storage */
 } CatalogRestores;
 
 extern CatalogRestores catalog_restores(const Catalog *catalog, uint32_t sequence,
 										const char *target);
 extern bool catalog_put_restore(const Catalog *catalog, int64_t revision, const char *target);
 
-#endif /* ARCHIVER_CATALOG_H */
+/* ---- the owner ---- */
+
+/* A running owner stores a part or a heartbeat at least once in this period. */
+extern uint32_t catalog_heartbeat_s(uint64_t archive_timeout_ns);
+extern bool catalog_put_heartbeat(Storage *storage, const char *token, uint32_t sequence,
+								  uint32_t period_s);
+
+typedef struct CatalogHeartbeat
+{
+	uint64_t stored_ns; /* 0: there is none */
+	uint32_t period_s;
+	uint64_t pulse; /* changes with each heartbeat */
+} CatalogHeartbeat;
+
+/* Returns the last heartbeat of a history, or of any history if `sequence` is 0. */
+extern CatalogHeartbeat catalog_heartbeat(const Catalog *catalog, uint32_t sequence);
+
+typedef enum OwnerState
+{
+	OWNER_UNKNOWN,
+	OWNER_ALIVE,
+	OWNER_STOPPED
+} OwnerState;
+
+/* Starts zeroed.  Zero since_ns when the storage fails, since the owner may not reach it either. */
+typedef struct OwnerWatch
+{
+	OwnerState state;
+	uint32_t changes;
+	uint64_t pulse;
+	uint64_t since_ns; /* when the pulse last changed, by the monotonic clock */
+	uint64_t due_ns;   /* when an unchanged one will mean OWNER_STOPPED */
+} OwnerWatch;
+
+/* Call it with each new catalogue.  It lists the newest history. */
+extern bool catalog_watch_owner(const Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch);
+
+#endif /* CATALOG_CATALOG_H */

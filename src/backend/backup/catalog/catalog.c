@@ -1,118 +1,25 @@
 /*
  * catalog.c
- *	  Reads and makes the names in an archive.  Shared with rusdctl.
+ *	  The top level of an archive: its histories, its markers and its owner.  Shared with rusdctl.
  *
  * Names hold all metadata, so one listing of the top level answers every question about it.
  *
- * src/backend/backup/archiver/catalog.c
+ * src/backend/backup/catalog/catalog.c
  */
 #include "rusd.h"
 
-#include "backup/archiver/catalog.h"
+#include "backup/catalog/catalog.h"
+#include "base/port/clock.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
 
 #define HISTORY_FORMAT "%08" PRIu32 "-%016" PRIx64 "-%016" PRIx64
 #define MARKER_RESTORED "restored"
 
-/* Makes room for one more item.  The capacity doubles whenever the count reaches a power of two. */
-static bool
-catalog_grow(void *list, uint32_t count, size_t size)
-{
-	void *items;
-
-	if ((count & (count - 1)) != 0)
-		return true;
-	memcpy(&items, list, sizeof(items));
-	items = realloc(items, Max(2 * (size_t) count, 1) * size);
-	if (items != NULL)
-		memcpy(list, &items, sizeof(items));
-	return items != NULL;
-}
-
-/* ---- the files of one history ---- */
-
-static bool
-archived_parse(const RcloneEntry *entry, ArchivedFile *file)
-{
-	*file = (ArchivedFile){.bytes = entry->bytes, .stored_ns = entry->stored_ns};
-	file->is_backup = backup_parse(entry->name, &file->last_index);
-	file->first_index = file->last_index;
-	return file->is_backup || part_parse(entry->name, &file->first_index, &file->last_index);
-}
-
-bool
-archived_add(void *files, const RcloneEntry *entry)
-{
-	ArchivedFiles *found = files;
-	ArchivedFile file;
-
-	if (strncmp(entry->name, ARCHIVE_REFUSED, strlen(ARCHIVE_REFUSED)) == 0)
-		(void) snprintf(found->refusal, sizeof(found->refusal), "%s", entry->name);
-	if (!archived_parse(entry, &file))
-		return true;
-	if (!catalog_grow(&found->files, found->count, sizeof(file)))
-		return false;
-	found->files[found->count++] = file;
-	return true;
-}
-
-static int
-archived_compare(const void *a, const void *b)
-{
-	uint64_t left = ((const ArchivedFile *) a)->first_index;
-	uint64_t right = ((const ArchivedFile *) b)->first_index;
-
-	return (left > right) - (left < right);
-}
-
-void
-archived_sort(ArchivedFiles *found)
-{
-	if (found->count > 0)
-		qsort(found->files, found->count, sizeof(ArchivedFile), archived_compare);
-}
-
-bool
-archived_list(Rclone *rclone, const char *directory, ArchivedFiles *found)
-{
-	bool good = rclone_list(rclone, directory, archived_add, found);
-
-	archived_sort(found);
-	return good;
-}
-
-const char *
-archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES])
-{
-	if (file->is_backup)
-		backup_name(name, file->last_index);
-	else
-		part_name(name, file->first_index, file->last_index);
-	return name;
-}
-
-char *
-archived_names(const ArchivedFile *files, uint32_t count,
-			   bool (*is_chosen)(const ArchivedFile *file, const void *arg), const void *arg)
-{
-	char *names = calloc((size_t) count + 1, PART_NAME_BYTES);
-	char *end = names;
-
-	for (uint32_t i = 0; i < count && names != NULL; i++)
-	{
-		if (!is_chosen(&files[i], arg))
-			continue;
-		end += strlen(archived_name(&files[i], end));
-		*end++ = '\n';
-	}
-	return names;
-}
-
 /* ---- histories ---- */
 
 static bool
-catalog_add_entry(void *arg, const RcloneEntry *entry)
+catalog_add_entry(void *arg, const StorageEntry *entry)
 {
 	Catalog *catalog = arg;
 	CatalogHistory history;
@@ -196,13 +103,14 @@ catalog_parse_restore(const char *name, RestoreMarker *marker)
 }
 
 bool
-catalog_read(Catalog *catalog, Rclone *rclone, const char *token)
+catalog_read(Catalog *catalog, Storage *storage, const char *token)
 {
 	RestoreMarker marker;
 
 	*catalog =
-		(Catalog){.rclone = rclone, .token = token != NULL ? catalog_token_digest(token) : 0};
-	if (!rclone_list(rclone, "", catalog_add_entry, catalog))
+		(Catalog){.storage = storage, .token = token != NULL ? catalog_token_digest(token) : 0};
+	catalog->read_ns = clock_os.monotonic_ns(&clock_os);
+	if (!storage_list(storage, "", catalog_add_entry, catalog))
 		return false;
 	if (catalog->history_count > 0)
 		qsort(catalog->histories, catalog->history_count, sizeof(CatalogHistory),
@@ -230,10 +138,18 @@ catalog_find(const Catalog *catalog, uint64_t id, CatalogHistory *history)
 		if (history->id == id)
 			return true;
 	}
-	*history = (CatalogHistory){.sequence = catalog->last_sequence + 1, .id = id};
-	(void) snprintf(history->name, sizeof(history->name), HISTORY_FORMAT, history->sequence,
-					catalog->token, id);
+	*history = catalog_next_history(catalog, id);
 	return false;
+}
+
+CatalogHistory
+catalog_next_history(const Catalog *catalog, uint64_t id)
+{
+	CatalogHistory history = {.sequence = catalog->last_sequence + 1, .id = id};
+
+	(void) snprintf(history.name, sizeof(history.name), HISTORY_FORMAT, history.sequence,
+					catalog->token, id);
+	return history;
 }
 
 /* ---- markers ---- */
@@ -264,7 +180,7 @@ catalog_put_marker(const Catalog *catalog, const char *kind, const char *detail)
 {
 	char name[CATALOG_NAME_BYTES];
 
-	return rclone_touch(catalog->rclone, "", catalog_marker_name(catalog, kind, detail, name));
+	return storage_touch(catalog->storage, "", catalog_marker_name(catalog, kind, detail, name));
 }
 
 bool
@@ -273,7 +189,7 @@ catalog_remove_marker(const Catalog *catalog, const char *kind, const char *deta
 	char name[CATALOG_NAME_BYTES];
 
 	return catalog_marker_ns(catalog, kind, detail) == 0 ||
-		   rclone_remove(catalog->rclone, "", catalog_marker_name(catalog, kind, detail, name));
+		   storage_remove(catalog->storage, "", catalog_marker_name(catalog, kind, detail, name));
 }
 
 const char *
@@ -302,6 +218,8 @@ catalog_restores(const Catalog *catalog, uint32_t sequence, const char *target)
 		restores.revision = Max(restores.revision, marker.revision);
 		restores.is_target_used |= marker.sequence < sequence && strcmp(marker.target, target) == 0;
 		restores.has_later_start |= marker.sequence >= sequence;
+		if (marker.sequence >= sequence)
+			restores.later_ns = Max(restores.later_ns, catalog->markers[i].stored_ns);
 	}
 	return restores;
 }
@@ -314,4 +232,84 @@ catalog_put_restore(const Catalog *catalog, int64_t revision, const char *target
 	(void) snprintf(detail, sizeof(detail), "%08" PRIu32 "-%" PRId64 "-%.32s",
 					catalog->last_sequence, revision, target);
 	return catalog_put_marker(catalog, MARKER_RESTORED, detail);
+}
+
+/* ---- the owner ---- */
+
+#define NS_PER_S UINT64_C(1000000000)
+#define MARKER_ALIVE "alive"
+#define HEARTBEAT_TIMEOUT_MAX_S 20
+/* Lets the parts of a busy cluster arrive in time, so that it needs no other heartbeat. */
+#define HEARTBEAT_SLACK_S 2
+#define SILENT_PERIODS 3
+/* An owner that was seen alive may only be restarting. */
+#define RESTART_ALLOWANCE_S 30
+
+uint32_t
+catalog_heartbeat_s(uint64_t archive_timeout_ns)
+{
+	return (uint32_t) Min(archive_timeout_ns / NS_PER_S, HEARTBEAT_TIMEOUT_MAX_S) +
+		   HEARTBEAT_SLACK_S;
+}
+
+bool
+catalog_put_heartbeat(Storage *storage, const char *token, uint32_t sequence, uint32_t period_s)
+{
+	Catalog catalog = {.storage = storage, .token = catalog_token_digest(token)};
+	char detail[32];
+
+	(void) snprintf(detail, sizeof(detail), "%08" PRIu32 "-%" PRIu32, sequence, period_s);
+	return catalog_put_marker(&catalog, MARKER_ALIVE, detail);
+}
+
+CatalogHeartbeat
+catalog_heartbeat(const Catalog *catalog, uint32_t sequence)
+{
+	CatalogHeartbeat last = {.stored_ns = 0};
+
+	for (uint32_t i = 0; i < catalog->marker_count; i++)
+	{
+		const CatalogMarker *marker = &catalog->markers[i];
+		uint32_t of, period_s;
+		uint64_t token;
+
+		if (sscanf(marker->name, MARKER_ALIVE "-%16" SCNx64 "-%8" SCNu32 "-%2" SCNu32, &token, &of,
+				   &period_s) != 3 ||
+			token != catalog->token || (sequence != 0 && of != sequence))
+			continue;
+		last.pulse += marker->stored_ns;
+		last.period_s = marker->stored_ns >= last.stored_ns ? period_s : last.period_s;
+		last.stored_ns = Max(last.stored_ns, marker->stored_ns);
+	}
+	return last;
+}
+
+/* [archive-14]  Stored times are only compared with themselves, and the wait is monotonic. */
+bool
+catalog_watch_owner(const Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch)
+{
+	CatalogHeartbeat beat = catalog_heartbeat(catalog, 0);
+	ArchivedFiles newest = {.from_index = UINT64_MAX};
+	uint64_t wait_s = SILENT_PERIODS * (uint64_t) Max(beat.period_s, own_period_s);
+	uint32_t count = catalog->history_count;
+	bool good =
+		count == 0 || archived_list(catalog->storage, catalog->histories[count - 1].name, &newest);
+	uint64_t pulse = beat.pulse + newest.stored_ns + newest.last_index + count;
+
+	free(newest.files);
+	if (!good)
+		watch->since_ns = 0;
+	else if (watch->since_ns == 0 || pulse != watch->pulse)
+	{
+		watch->changes += watch->since_ns != 0;
+		watch->pulse = pulse;
+		watch->since_ns = clock_os.monotonic_ns(&clock_os);
+	}
+	/* One change may be the last upload of an owner that was stopping. */
+	watch->state = watch->changes > 1 ? OWNER_ALIVE : OWNER_UNKNOWN;
+	wait_s += watch->state == OWNER_ALIVE ? RESTART_ALLOWANCE_S : 0;
+	watch->due_ns = watch->since_ns + wait_s * NS_PER_S;
+	if (good && catalog->read_ns >= watch->due_ns)
+		watch->state = OWNER_STOPPED;
+	return good;
 }

@@ -1,0 +1,442 @@
+/*
+ * rclone.c
+ *	  The storage back end that runs rclone, without a shell, once for each operation.
+ *
+ * Only flags that rclone 1.60 has are used.  Each run reads its configuration and credential files
+ * anew.  To list a directory, rclone loads all of it, so only the top level is listed that way.
+ *
+ * src/backend/backup/catalog/rclone.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "storage_int.h"
+
+#define RCLONE_ARGUMENTS_MAX 12
+/* Shorter values of credential variables are switches or versions. */
+#define RCLONE_SECRET_MIN 6
+
+/* The exit status for --error-on-no-transfer. */
+#define RCLONE_NO_TRANSFER 9
+/* Selects the files that the standard input names, without a listing. */
+#define RCLONE_NAMED "--files-from-raw=-", "--no-traverse"
+
+typedef struct Rclone
+{
+	Storage *storage;
+	pid_t pid;
+	int stream; /* connected to its standard output, or to its standard input */
+	int errors; /* a memory file with its standard error */
+} Rclone;
+
+/* ---- the process ---- */
+
+static void
+rclone_set_environment(void)
+{
+	static const struct
+	{
+		const char *name;
+		const char *value;
+		bool is_forced;
+	} settings[] = {
+		/* The caller retries, and must be able to report a failure soon. */
+		{"RCLONE_RETRIES", "1", false},
+		{"RCLONE_LOW_LEVEL_RETRIES", "2", false},
+		{"RCLONE_CONTIMEOUT", "10s", false},
+		{"RCLONE_TIMEOUT", "1m", false},
+		{"RCLONE_TRANSFERS", "8", false},
+		/* Collecting garbage during startup takes a third of a short run. */
+		{"GOGC", "400", false},
+		{"GOMEMLIMIT", "64MiB", false},
+		/* Read-ahead takes 16 MiB for each transfer by default. */
+		{"RCLONE_BUFFER_SIZE", "1M", false},
+		/* Saves a request per upload, and never creates a bucket whose name is a typo. */
+		{"RCLONE_S3_NO_CHECK_BUCKET", "true", false},
+		/* A listing would otherwise need a request per file. */
+		{"RCLONE_USE_SERVER_MODTIME", "true", true},
+		{"RCLONE_ASK_PASSWORD", "false", true},
+		{"RCLONE_DRY_RUN", "false", true},
+		{"TZ", "UTC", true},
+	};
+	/* Debug output has credentials, and progress would be mixed into the data. */
+	static const char *const removed[] = {"RCLONE_VERBOSE", "RCLONE_LOG_LEVEL", "RCLONE_DUMP",
+										  "RCLONE_PROGRESS"};
+
+	for (size_t i = 0; i < lengthof(settings); i++)
+		(void) setenv(settings[i].name, settings[i].value, settings[i].is_forced);
+	for (size_t i = 0; i < lengthof(removed); i++)
+		(void) unsetenv(removed[i]);
+}
+
+/* `files` become the standard input, output and error. */
+does_not_return static void
+rclone_exec(const char *program, const char *const *arguments, const int files[3], pid_t parent)
+{
+	char *argv[RCLONE_ARGUMENTS_MAX + 2] = {(char *) (uintptr_t) program};
+	sigset_t none;
+
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
+		_exit(1);
+	for (int i = 0; i < RCLONE_ARGUMENTS_MAX && arguments[i] != NULL; i++)
+		argv[i + 1] = (char *) (uintptr_t) arguments[i];
+	for (int number = 1; number < NSIG; number++)
+		(void) signal(number, SIG_DFL);
+	sigemptyset(&none);
+	(void) sigprocmask(SIG_SETMASK, &none, NULL);
+	for (int i = 0; i < 3; i++)
+		if (dup2(files[i], i) < 0)
+			_exit(1);
+	/* [archive-5] */
+	closefrom(STDERR_FILENO + 1);
+	rclone_set_environment();
+	(void) execvp(program, argv);
+	(void) dprintf(STDERR_FILENO, "could not run %s (--rclone-program): %s\n", program,
+				   strerror(errno));
+	_exit(1);
+}
+
+/* Without `input`, the caller writes the standard input to rclone->stream. */
+static bool
+rclone_begin(Rclone *rclone, Storage *storage, const char *const *arguments, const char *input)
+{
+	int given = memfd_create("rclone-input", MFD_CLOEXEC);
+	int own = input != NULL ? 0 : 1;
+	int ends[2] = {-1, -1};
+	pid_t parent = getpid();
+
+	*rclone = (Rclone){storage, -1, -1, memfd_create("rclone-errors", MFD_CLOEXEC)};
+	if (given >= 0 && rclone->errors >= 0 &&
+		(input == NULL || storage_write_to(&given, (const uint8_t *) input, strlen(input))) &&
+		lseek(given, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0)
+		rclone->pid = fork();
+	if (rclone->pid == 0)
+		rclone_exec(storage->program, arguments,
+					input != NULL ? (int[]){given, ends[1], rclone->errors}
+								  : (int[]){ends[0], rclone->errors, rclone->errors},
+					parent);
+	if (rclone->pid < 0)
+		(void) storage_fail(storage, "could not start rclone: %s", strerror(errno));
+	if (given >= 0)
+		close(given);
+	if (ends[0] >= 0)
+		close(ends[1 - own]);
+	rclone->stream = ends[own];
+	if (rclone->pid < 0 && rclone->stream >= 0)
+		close(rclone->stream);
+	if (rclone->pid < 0 && rclone->errors >= 0)
+		close(rclone->errors);
+	return rclone->pid > 0;
+}
+
+/* ---- error messages ---- */
+
+/* Some services quote the access key, or a signed URL, in an error. */
+static void
+rclone_hide_credentials(char *text)
+{
+	static const char *const words[] = {"KEY", "SECRET", "PASS", "TOKEN", "SAS", "CREDENTIAL"};
+
+	for (char **variable = environ; *variable != NULL; variable++)
+	{
+		const char *value = strchr(*variable, '=');
+		bool is_secret = false;
+
+		if (value == NULL || strlen(value + 1) < RCLONE_SECRET_MIN)
+			continue;
+		for (size_t i = 0; i < lengthof(words); i++)
+			is_secret |=
+				memmem(*variable, (size_t) (value - *variable), words[i], strlen(words[i])) != NULL;
+		for (char *at = text; is_secret && (at = strstr(at, value + 1)) != NULL; at++)
+			memset(at, '*', strlen(value + 1));
+	}
+	for (char *at = text; (at = strchr(at, '?')) != NULL; at++)
+		memset(at + 1, '*', strcspn(at + 1, "\" \n"));
+}
+
+/* rclone ends with a summary that starts with "Failed to", and can have several lines. */
+static void
+rclone_take_message(Rclone *rclone, int wait_status)
+{
+	char text[8192];
+	off_t size = lseek(rclone->errors, 0, SEEK_END);
+	ssize_t length;
+	char *last;
+
+	(void) lseek(rclone->errors, Max(size - (off_t) sizeof(text) + 1, 0), SEEK_SET);
+	length = read(rclone->errors, text, sizeof(text) - 1);
+	while (length > 0 && text[length - 1] == '\n')
+		length--;
+	text[Max(length, 0)] = '\0';
+	rclone_hide_credentials(text);
+	last = strrchr(text, '\n');
+	last = last != NULL ? last + 1 : text;
+	for (char *at = text; (at = strstr(at, "Failed to ")) != NULL; at++)
+		last = at;
+	for (char *at = last; *at != '\0'; at++)
+		if ((uint8_t) *at < ' ' || (uint8_t) *at > '~')
+			*at = ' ';
+	if (WIFSIGNALED(wait_status))
+		(void) storage_fail(rclone->storage, "rclone was terminated by signal %d",
+							WTERMSIG(wait_status));
+	else
+		(void) storage_fail(rclone->storage, "rclone exit status %d: %.370s",
+							WEXITSTATUS(wait_status), last);
+}
+
+/* Returns the exit status, or -1.  If the caller gives up, it passes its errno, and rclone is killed. */
+static int
+rclone_end(Rclone *rclone, int error)
+{
+	int wait_status = 0;
+	pid_t ended;
+
+	/* First, or it would take the closed pipe for the end of its input. */
+	if (error != 0)
+		(void) kill(rclone->pid, SIGKILL);
+	close(rclone->stream);
+	do
+		ended = waitpid(rclone->pid, &wait_status, 0);
+	while (ended < 0 && errno == EINTR);
+	error = ended < 0 ? errno : error;
+	if (WIFEXITED(wait_status) ? wait_status != 0 : error == 0)
+		rclone_take_message(rclone, wait_status);
+	else if (error != 0)
+		(void) storage_fail(rclone->storage, "the transfer was abandoned: %s", strerror(error));
+	close(rclone->errors);
+	return error == 0 && WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1;
+}
+
+static bool
+rclone_discard(void *arg, const uint8_t *data, size_t length)
+{
+	(void) arg;
+	(void) data;
+	(void) length;
+	return true;
+}
+
+static int
+rclone_run(Storage *storage, const char *const *arguments, const char *input, StorageSink *sink,
+		   void *arg)
+{
+	Rclone rclone;
+
+	if (!rclone_begin(&rclone, storage, arguments, input))
+		return -1;
+	if (storage_pump(storage_read_from, &rclone.stream, sink, arg, UINT64_MAX) < 0)
+		return rclone_end(&rclone, errno != 0 ? errno : ECANCELED);
+	return rclone_end(&rclone, 0);
+}
+
+/* ---- operations ---- */
+
+static const char *
+rclone_path(const Storage *storage, const char *directory, const char *name, char path[PATH_MAX])
+{
+	size_t length = strlen(storage->path);
+	bool is_ended = length == 0 || strchr(":/", storage->path[length - 1]) != NULL;
+
+	/* A final slash saves the request with which rclone finds out whether the path is a file. */
+	(void) snprintf(path, PATH_MAX, "%s%s%s%s%s", storage->path, is_ended ? "" : "/", directory,
+					*directory != '\0' ? "/" : "", name);
+	return path;
+}
+
+/* rclone would take a relative path with a colon for a remote. */
+static const char *
+rclone_local_path(const char *local, char path[PATH_MAX])
+{
+	(void) snprintf(path, PATH_MAX, "%s%s", *local == '/' ? "" : "./", local);
+	return path;
+}
+
+/* The line is TIME;SIZE;NAME.  Directories have the size -1, and may have no time. */
+static bool
+rclone_parse_entry(char *line, StorageEntry *entry)
+{
+	struct tm utc = {0};
+	char *size = strchr(line, ';');
+	char *name = size == NULL ? NULL : strchr(size + 1, ';');
+	long long bytes;
+	time_t seconds;
+
+	if (name == NULL)
+		return false;
+	name[strcspn(name, "\n")] = '\0';
+	bytes = strtoll(size + 1, NULL, 10);
+	seconds = strptime(line, "%Y-%m-%d %H:%M:%S", &utc) != NULL ? timegm(&utc) : 0;
+	*entry = (StorageEntry){.name = name + 1,
+							.bytes = (uint64_t) Max(bytes, 0),
+							.stored_ns = (uint64_t) Max(seconds, 1) * 1000000000};
+	return true;
+}
+
+/* Returns the number of entries with printable names, or -1.  `visit` may be NULL. */
+static int64_t
+rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *visit, void *arg)
+{
+	const char *const plain[] = {"lsf", "--format=tsp", "--", path, NULL};
+	const char *const streamed[] = {"lsf", "--format=tsp", "-R", "--files-only", "--", path, NULL};
+	char line[2 * PATH_MAX];
+	StorageEntry entry;
+	int64_t count = 0;
+	Rclone rclone;
+	FILE *lines;
+	int error;
+
+	if (!rclone_begin(&rclone, storage, streams ? streamed : plain, ""))
+		return -1;
+	lines = fdopen(fcntl(rclone.stream, F_DUPFD_CLOEXEC, 0), "r");
+	if (lines == NULL)
+		return rclone_end(&rclone, ENOMEM);
+	for (error = 0; error == 0 && fgets(line, sizeof(line), lines) != NULL;)
+	{
+		const char *end = line;
+
+		errno = EBADMSG;
+		if (!rclone_parse_entry(line, &entry) || (visit != NULL && !visit(arg, &entry)))
+			error = errno;
+		while (*end >= ' ' && *end <= '~')
+			end++;
+		count += *end == '\0';
+	}
+	error = ferror(lines) ? EIO : error;
+	(void) fclose(lines);
+	return rclone_end(&rclone, error) == 0 ? count : -1;
+}
+
+/*
+ * A crypt remote skips the names that it cannot decrypt, and a wrong password also turns PATH into
+ * an unused one.  So the root of the remote is listed with and without decrypting directory names.
+ */
+static bool
+rclone_check_password(Storage *storage)
+{
+	const char *path = storage->path;
+	int length = (*path == ':') + (int) strcspn(path + (*path == ':'), ":/");
+	char root[PATH_MAX];
+	int64_t stored, decrypted;
+	int status;
+
+	if (path[length] != ':')
+		return true;
+	/* Only crypt has this command. */
+	status = rclone_run(storage,
+						(const char *[]){"backend", "encode", "--",
+										 rclone_path(storage, "", "", root), "name", NULL},
+						"", rclone_discard, NULL);
+	if (status != 0)
+		return status > 0;
+	(void) snprintf(root, sizeof(root), "%.*s,directory_name_encryption=false:", length, path);
+	stored = rclone_lsf(storage, root, false, NULL, NULL);
+	(void) snprintf(root, sizeof(root), "%.*s:", length, path);
+	decrypted = stored <= 0 ? stored : rclone_lsf(storage, root, false, NULL, NULL);
+	return decrypted >= 0 &&
+		   (decrypted >= stored ||
+			storage_fail(storage,
+						 "%.100s has directories that cannot be decrypted: use their password, or "
+						 "give a new password an empty location",
+						 root));
+}
+
+static bool
+rclone_list(Storage *storage, const char *directory, StorageVisitor *visit, void *arg)
+{
+	char path[PATH_MAX];
+	int64_t count = rclone_lsf(storage, rclone_path(storage, directory, "", path),
+							   *directory != '\0', visit, arg);
+
+	return count == 0 && *directory == '\0' ? rclone_check_password(storage) : count >= 0;
+}
+
+static bool
+rclone_get(Storage *storage, const char *directory, const char *names, uint64_t offset,
+		   uint64_t bytes, StorageSink *sink, void *arg)
+{
+	char path[PATH_MAX], start[32], length[32];
+
+	(void) snprintf(start, sizeof(start), "--offset=%" PRIu64, offset);
+	(void) snprintf(length, sizeof(length), "--count=%" PRIu64, bytes);
+	return rclone_run(storage,
+					  (const char *[]){"cat", RCLONE_NAMED, start, length, "--",
+									   rclone_path(storage, directory, "", path), NULL},
+					  names, sink, arg) == 0;
+}
+
+static bool
+rclone_download(Storage *storage, const char *directory, const char *names, const char *local)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+
+	/* rclone resumes a broken download once for each low-level retry.  These are its defaults. */
+	return rclone_run(storage,
+					  (const char *[]){"copy", RCLONE_NAMED, "--low-level-retries=10",
+									   "--retries=3", "--",
+									   rclone_path(storage, directory, "", from),
+									   rclone_local_path(local, to), NULL},
+					  names, rclone_discard, NULL) == 0;
+}
+
+static PutResult
+rclone_put(Storage *storage, const char *directory, const char *names, const char *local,
+		   bool replaces)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+	/* Unlike "copyto", "copy" honours --immutable in all versions. */
+	int status =
+		rclone_run(storage,
+				   (const char *[]){"copy", RCLONE_NAMED,
+									replaces ? "--ignore-times" : "--immutable", "--checksum",
+									"--error-on-no-transfer", "--", rclone_local_path(local, from),
+									rclone_path(storage, directory, "", to), NULL},
+				   names, rclone_discard, NULL);
+
+	if (status == RCLONE_NO_TRANSFER && !replaces)
+		return PUT_EXISTED;
+	return status == 0 ? PUT_STORED : PUT_FAILED;
+}
+
+/* The caller ignores SIGPIPE, unless the file is empty. */
+static bool
+rclone_put_stream(Storage *storage, const char *directory, const char *name, uint64_t bytes,
+				  StorageSource *source, void *arg)
+{
+	char path[PATH_MAX], size[32];
+	Rclone rclone;
+
+	/* Without a size, a small file is sent with the checksum that S3 Object Lock requires. */
+	(void) snprintf(size, sizeof(size), "--size=%" PRId64, bytes == 0 ? -1 : (int64_t) bytes);
+	return rclone_begin(&rclone, storage,
+						(const char *[]){"rcat", size, "--",
+										 rclone_path(storage, directory, name, path), NULL},
+						NULL) &&
+		   rclone_end(&rclone, storage_fill(rclone.stream, bytes, source, arg) ? 0 : errno) == 0;
+}
+
+static bool
+rclone_remove(Storage *storage, const char *directory, const char *names)
+{
+	char path[PATH_MAX];
+
+	return rclone_run(storage,
+					  (const char *[]){"delete", RCLONE_NAMED, "--",
+									   rclone_path(storage, directory, "", path), NULL},
+					  names, rclone_discard, NULL) == 0;
+}
+
+Storage
+storage_remote(const char *program, const char *path)
+{
+	static const StorageOps ops = {rclone_list, rclone_get,        rclone_download,
+								   rclone_put,  rclone_put_stream, rclone_remove};
+
+	return (Storage){.ops = &ops, .path = path, .program = program};
+}

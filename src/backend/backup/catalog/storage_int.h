@@ -1,0 +1,36 @@
+/*
+ * storage_int.h
+ *	  What a storage back end implements.  catalog/storage.h describes the operations.
+ *
+ * src/backend/backup/catalog/storage_int.h
+ */
+#ifndef STORAGE_INT_H
+#define STORAGE_INT_H
+
+#include "backup/catalog/storage.h"
+
+typedef struct StorageOps
+{
+	bool (*list)(Storage *storage, const char *directory, StorageVisitor *visit, void *arg);
+	/* Streams up to `bytes` of each file that exists. */
+	bool (*get)(Storage *storage, const char *directory, const char *names, uint64_t offset,
+				uint64_t bytes, StorageSink *sink, void *arg);
+	bool (*download)(Storage *storage, const char *directory, const char *names, const char *local);
+	PutResult (*put)(Storage *storage, const char *directory, const char *names, const char *local,
+					 bool replaces);
+	bool (*put_stream)(Storage *storage, const char *directory, const char *name, uint64_t bytes,
+					   StorageSource *source, void *arg);
+	bool (*remove)(Storage *storage, const char *directory, const char *names);
+} StorageOps;
+
+/* Sets the message, and returns false. */
+extern bool storage_fail(Storage *storage, const char *format, ...) printf_like(2, 3);
+/* A StorageSource whose argument points to a file descriptor. */
+extern ssize_t storage_read_from(void *file, uint8_t *data, size_t capacity);
+/* Moves up to `limit` bytes.  Returns their number, or -1 with errno. */
+extern int64_t storage_pump(StorageSource *source, void *from, StorageSink *sink, void *to,
+							uint64_t limit);
+/* Writes exactly `bytes` to a file, or returns false with errno. */
+extern bool storage_fill(int file, uint64_t bytes, StorageSource *source, void *arg);
+
+#endif /* STORAGE_INT_H */

@@ -273,7 +273,7 @@ backup:
 
 restore:
   # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". A
-  # target applies only once: see doc/backup.md#restoring-an-earlier-state.
+  # target applies only once: see doc/automatic-restore.md#restoring-an-earlier-state.
   toTime: ""
   # A revision to restore the archive to, instead of toTime; 0: none.
   toRevision: 0

@@ -200,12 +200,21 @@ def test_renewed_authority(program: str, files: Files) -> None:
 
 @only_rusd
 def test_lists_of_nobody(program: str, files: Files) -> None:
-    """A restriction that could not take effect prevents startup.  etcd lets everybody in."""
+    """A restriction without effect is reported and fails no probe.  With --strict-security it prevents startup."""
     own = ["--cert-file", files.server[0], "--key-file", files.server[1]]
     for flags, tls, name in ((own + ["--client-cert-allowed-hostname", "client.example"], files.tls(), "--client-cert-allowed-hostname"),
                              (files.flags(), None, "--client-cert-auth"),
                              (["--peer-auto-tls", "--peer-trusted-ca-file", files.authority.cert], None, "--peer-trusted-ca-file")):
-        with Node(program, flags, start=False, tls=tls) as server:
+        with Node(program, flags, tls=tls) as server:
+            server.tells(name + " cannot take effect", "the log does not name the setting")
+            assert server.metrics()['rusd_condition{condition="security-setting-ignored"}'] == 1
+            assert "a security setting has no effect" in server.get("/conditions")[1]
+            assert [server.get(path)[0] for path in ("/health", "/readyz", "/livez")] == [200] * 3
+            ctl = [os.path.join(os.path.dirname(program), "rusdctl"), "--endpoints", server.endpoint, *(["--cacert", files.authority.cert] if tls else [])]
+            table = subprocess.check_output([*ctl, "endpoint", "status", "-w", "table"], text=True)
+            assert " ok |" in table and "a security setting has no effect" in table
+            subprocess.run([*ctl, "endpoint", "health"], check=True)
+        with Node(program, flags + ["--strict-security"], start=False, tls=tls) as server:
             server.launch()
             server.tells(name + " cannot take effect", "the log does not name the setting")
             check(server.wait() == 1, "a node starts with %s" % flags)
@@ -248,6 +257,14 @@ def test_automatic(program: str) -> None:
 def test_automatic_for_members(program: str) -> None:
     """With --peer-auto-tls each member makes its own certificate."""
     with Cluster(program, 3, flags=["--peer-auto-tls"], scheme="https") as cluster:
+        cluster.start()
+        cluster.all_write(b"k")
+
+
+def test_automatic_with_unused_checks(program: str, files: Files) -> None:
+    """Certificate checks next to --peer-auto-tls do not separate the members."""
+    flags = ["--peer-auto-tls", "--peer-client-cert-auth", "--peer-trusted-ca-file", files.authority.cert, "--peer-cert-allowed-cn=member"]
+    with Cluster(program, 2, flags=flags, scheme="https") as cluster:
         cluster.start()
         cluster.all_write(b"k")
 

@@ -377,6 +377,7 @@ tests:
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-failing"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="archive-behind"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="tls-reload-failed"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="security-setting-ignored"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="initial-cluster-stale"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="awaiting-snapshot"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_alarm{job="kv", instance="alarmed", type="CORRUPT"}', values: '0x9 1x29 0x60'}
@@ -450,6 +451,13 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: tls-reload-failed, severity: warning}
             exp_annotations: {summary: "m cannot use its new TLS files", runbook: doc/alerts.md#rusdtlsreloadfailed}
       - {eval_time: 41m, alertname: RusdTlsReloadFailed, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdSecuritySettingIgnored, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdSecuritySettingIgnored
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: security-setting-ignored, severity: warning}
+            exp_annotations: {summary: "m has a security setting without effect", runbook: doc/alerts.md#rusdsecuritysettingignored}
+      - {eval_time: 41m, alertname: RusdSecuritySettingIgnored, exp_alerts: []}
       - {eval_time: 14m, alertname: RusdPeerCannotReconnect, exp_alerts: []}
       - eval_time: 15m
         alertname: RusdPeerCannotReconnect

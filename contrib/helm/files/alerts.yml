@@ -136,6 +136,14 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new TLS files"
           runbook: doc/alerts.md#rusdtlsreloadfailed
 
+      - alert: RusdSecuritySettingIgnored
+        expr: rusd_condition{condition="security-setting-ignored"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a security setting without effect"
+          runbook: doc/alerts.md#rusdsecuritysettingignored
+
       - alert: RusdPeerCannotReconnect
         expr: rusd_condition{condition="peer-cannot-reconnect"} == 1
         for: 5m
@@ -171,7 +179,7 @@ groups:
       - alert: RusdMemberCondition
         expr: >-
           rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*|peer-cannot-reconnect",
-          condition!~"archive-.*|helper-failing|tls-reload-failed|initial-cluster-stale",
+          condition!~"archive-.*|helper-failing|tls-reload-failed|security-setting-ignored|initial-cluster-stale",
           condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
         for: 15m
         labels: {severity: warning}

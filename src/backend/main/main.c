@@ -33,7 +33,7 @@ main(int argc, char **argv)
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;
-	if (!config_protection_applies() || !logging_make_directories() ||
+	if (!logging_make_directories() ||
 		log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
 		return 1;
 	log_set_process("postmaster");

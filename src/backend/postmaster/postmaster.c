@@ -648,6 +648,8 @@ wait_for_events(const sigset_t *while_waiting)
 
 	/* Set before each wait, because accepting reloads too, and recovery replaces the memory. */
 	condition_set_for_postmaster(node.shm, CONDITION_TLS_RELOAD_FAILED, tls_contexts_are_stale());
+	condition_set_for_postmaster(node.shm, CONDITION_SECURITY_SETTING_IGNORED,
+								 config_ignores_protection());
 	publish_certificates();
 	for (int i = 0; i < count; i++)
 		listens[i] = (struct pollfd){.fd = (asks ? listen_sockets[i].listener == LISTENER_PEER

@@ -37,6 +37,7 @@ typedef struct Settings
 	const char *ca_file;
 	const char *secret_file; /* NULL if not given */
 	bool client_cert_auth;
+	bool strict_security;
 	bool no_sandbox;
 } Settings;
 
@@ -82,6 +83,7 @@ witness_print_usage(FILE *to)
 		  "  --trusted-ca-file FILE       CA that signs the members' certificates\n"
 		  "  --client-cert-auth           require a client certificate (mTLS)\n"
 		  "  --peer-secret-file FILE      the members' shared secret, instead of certificates\n"
+		  "  --strict-security            refuse to start if a TLS option has no effect\n"
 		  "  --sandbox=false              disable seccomp and Landlock\n"
 		  "  -h, --help\n"
 		  "  -V, --version\n\n"
@@ -107,7 +109,7 @@ match_option(char **argv, int *cursor, const char *name, const char **value)
 	return true;
 }
 
-/* Returns false if an option is unknown, has no value or cannot take effect. */
+/* Returns false if an option is unknown, has no value or conflicts with another. */
 static bool
 read_options(char **argv, Settings *settings)
 {
@@ -120,6 +122,8 @@ read_options(char **argv, Settings *settings)
 	{
 		if (strcmp(argv[i], "--client-cert-auth") == 0)
 			settings->client_cert_auth = true;
+		else if (strcmp(argv[i], "--strict-security") == 0)
+			settings->strict_security = true;
 		else if (strcmp(argv[i], "--sandbox=false") == 0)
 			settings->no_sandbox = true;
 		else if (!match_option(argv, &i, "--data-dir", &settings->data_dir) &&
@@ -138,7 +142,8 @@ read_options(char **argv, Settings *settings)
 	{
 		fprintf(stderr, "rusd_witness: --client-cert-auth and --trusted-ca-file cannot take effect "
 						"without an https URL in --listen-client-urls\n");
-		return false;
+		if (settings->strict_security)
+			return false;
 	}
 	if (settings->secret_file != NULL &&
 		(*settings->cert_file != '\0' || *settings->key_file != '\0' ||

@@ -394,9 +394,29 @@ metric_of_file(const char *page, const char *name, RepairFile file)
 	return line != NULL ? strtoull(line + strlen(series), NULL, 10) : 0;
 }
 
-/* A repaired member has no Status error, because clients would take that for a failure. */
 static void
-print_repairs(const Answers *a)
+print_notices(const char *address, const char *metrics)
+{
+	static const struct
+	{
+		ConditionEffect effect;
+		const char *series;
+		const char *text;
+	} conditions[] = {
+#define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
+	{EFFECT_##effect, "\nrusd_condition{condition=\"" name "\"} 1", text},
+#include "base/ipc/conditionlist.h"
+#undef RUSD_CONDITION
+	};
+
+	for (size_t i = 0; i < lengthof(conditions); i++)
+		if (conditions[i].effect == EFFECT_NOTICE && strstr(metrics, conditions[i].series) != NULL)
+			printf("Warning from %s: %s.\n", address, conditions[i].text);
+}
+
+/* Repairs and notices are not Status errors, because clients would take those for a failure. */
+static void
+print_footnotes(const Answers *a)
 {
 	for (size_t i = 0; i < a->count; i++)
 	{
@@ -420,6 +440,8 @@ print_repairs(const Answers *a)
 		}
 		if (*all != '\0')
 			printf("Corruption on %s since it started (%s). Check its disk.\n", address, all);
+		if (page != NULL)
+			print_notices(address, page);
 	}
 }
 
@@ -445,7 +467,7 @@ endpoint_run_status(int argc, char **argv)
 	{
 		print_status_table(&a);
 		print_upgrade(&a);
-		print_repairs(&a);
+		print_footnotes(&a);
 	}
 	if (for_people || print_answers_encoded(&a, "Status"))
 		return a.failed ? EXIT_ERROR : 0;
@@ -659,7 +681,7 @@ unfit_condition(Client *client)
 {
 	static const char *const texts[] = {
 #define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
-	EFFECT_##effect != EFFECT_WARNING ? text : NULL,
+	EFFECT_##effect > EFFECT_WARNING ? text : NULL,
 #include "base/ipc/conditionlist.h"
 #undef RUSD_CONDITION
 	};

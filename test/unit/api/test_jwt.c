@@ -371,8 +371,6 @@ refused_values(void **state)
 		"jwt,sign-method=HS256,priv-key=%/secret,ttl=5",
 		"jwt,sign-method=HS256,priv-key=%/secret,priv-key=%/rsa",
 		"jwt,sign-method",
-		"jwt,sign-method=HS256,priv-key=%/secret,tll=1m",
-		"simple,ttl=1m",
 		"simple,",
 		"jwtx",
 		"complicated",
@@ -381,6 +379,16 @@ refused_values(void **state)
 	(void) state;
 	for (size_t i = 0; i < lengthof(values); i++)
 		assert_int_equal(configure(values[i]), RUSD_INVALID);
+	/* etcd ignores these options, so only --strict-security refuses them. */
+	for (int strict = 1; strict >= 0; strict--)
+	{
+		Status expected = strict ? RUSD_INVALID : RUSD_OK;
+
+		config.strict_security = strict;
+		assert_int_equal(configure("jwt,sign-method=HS256,priv-key=%/secret,tll=1m"), expected);
+		assert_int_equal(configure("simple,ttl=1m"), expected);
+		assert_int_equal(config_ignores_protection(), !strict);
+	}
 }
 
 static void

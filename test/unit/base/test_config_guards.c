@@ -1,7 +1,6 @@
 /*
  * test_config_guards.c
- *	  What may have been meant to decide who is let in stops the start where nobody understands it [utils-7]: in files, variables
- *	  and flags.  What etcd passes over otherwise is passed over.
+ *	  A security setting in a file, variable or flag takes effect or is reported [utils-7].
  *
  * test/unit/base/test_config_guards.c
  */
@@ -14,21 +13,21 @@
 #include "../fixtures/config_fixture.h"
 
 static void
-unknown_keys_of_transport_security_are_refused(void **state)
+unknown_keys_of_transport_security_are_reported(void **state)
 {
 	(void) state;
-	file_refused(
+	file_reported(
 		"name: a\nclient-transport-security:\n  client_cert_auth: true\n",
 		"line 3: unknown key \"client-transport-security.client_cert_auth\", which may affect "
 		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
-	file_refused(
+	file_reported(
 		"peer-transport-security: {ca-file: x}\n",
 		"line 1: unknown key \"peer-transport-security.ca-file\", which may affect access control");
 	/* The right name in the wrong section. */
-	file_refused("client-transport-security: {tls-min-version: TLS1.3}\n",
-				 "line 1: unknown key \"client-transport-security.tls-min-version\", which may "
-				 "affect access control: did you mean \"tls-min-version\"?");
-	file_refused(
+	file_reported("client-transport-security: {tls-min-version: TLS1.3}\n",
+				  "line 1: unknown key \"client-transport-security.tls-min-version\", which may "
+				  "affect access control: did you mean \"tls-min-version\"?");
+	file_reported(
 		"client-transport-security: {client-transport-security: {client-cert-auth: true}}\n",
 		"line 1: unknown key \"client-transport-security.client-transport-security\", which may "
 		"affect access control: did you mean \"client-transport-security\"?");
@@ -46,24 +45,24 @@ unknown_keys_of_transport_security_are_refused(void **state)
 }
 
 static void
-what_belongs_to_transport_security_is_refused_elsewhere(void **state)
+what_belongs_to_transport_security_is_reported_elsewhere(void **state)
 {
 	(void) state;
 	/* The key is not indented, so the section is empty. */
-	file_refused("client-transport-security:\nclient-cert-auth: true\n",
-				 "line 2: unknown key \"client-cert-auth\", which may affect access control: did "
-				 "you mean \"client-transport-security.client-cert-auth\"?");
-	file_refused("peer-cert-allowed-cn: [a]\n",
-				 "line 1: unknown key \"peer-cert-allowed-cn\", which may affect access control: "
-				 "did you mean \"peer-transport-security.allowed-cn\"?");
-	file_refused("clienttransportsecurity: {cert-file: a}\n",
-				 "line 1: unknown key \"clienttransportsecurity\", which may affect access "
-				 "control: did you mean \"client-transport-security\"?");
+	file_reported("client-transport-security:\nclient-cert-auth: true\n",
+				  "line 2: unknown key \"client-cert-auth\", which may affect access control: did "
+				  "you mean \"client-transport-security.client-cert-auth\"?");
+	file_reported("peer-cert-allowed-cn: [a]\n",
+				  "line 1: unknown key \"peer-cert-allowed-cn\", which may affect access control: "
+				  "did you mean \"peer-transport-security.allowed-cn\"?");
+	file_reported("clienttransportsecurity: {cert-file: a}\n",
+				  "line 1: unknown key \"clienttransportsecurity\", which may affect access "
+				  "control: did you mean \"client-transport-security\"?");
 	/* The key is nested too deeply. */
-	file_refused("name: a\nsecurity:\n  tls:\n  - trusted-ca-file: a\n",
-				 "line 4: unknown key \"security.tls.-.trusted-ca-file\", which may affect access "
-				 "control: did you mean \"client-transport-security.trusted-ca-file\"?");
-	file_refused(
+	file_reported("name: a\nsecurity:\n  tls:\n  - trusted-ca-file: a\n",
+				  "line 4: unknown key \"security.tls.-.trusted-ca-file\", which may affect access "
+				  "control: did you mean \"client-transport-security.trusted-ca-file\"?");
+	file_reported(
 		"socket-options:\n  reuse-port: true\n  peer-transport-security: {auto-tls: true}\n",
 		"line 3: unknown key \"socket-options.peer-transport-security\", which may affect access "
 		"control: did you mean \"peer-transport-security\"?");
@@ -71,19 +70,20 @@ what_belongs_to_transport_security_is_refused_elsewhere(void **state)
 	 * A key with dots, as in other formats; then one that is nested more deeply than a line is
 	 * long.
 	 */
-	file_refused(
+	file_reported(
 		"client-transport-security.client-cert-auth: true\n",
 		"line 1: unknown key \"client-transport-security\\.client-cert-auth\", which may affect "
 		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
-	file_refused("an-unknown-section-with-a-long-name:\n  and-a-second-one-that-is-as-long-as-it:\n"
-				 "    and-a-third-one-that-is-longer-than-the-two-before-it-are:\n"
-				 "      client-cert-auth: true\n",
-				 "line 4: unknown key \"...client-cert-auth\", which may affect access control: "
-				 "did you mean \"client-transport-security.client-cert-auth\"?");
+	file_reported(
+		"an-unknown-section-with-a-long-name:\n  and-a-second-one-that-is-as-long-as-it:\n"
+		"    and-a-third-one-that-is-longer-than-the-two-before-it-are:\n"
+		"      client-cert-auth: true\n",
+		"line 4: unknown key \"...client-cert-auth\", which may affect access control: "
+		"did you mean \"client-transport-security.client-cert-auth\"?");
 	/* In a second document. */
-	file_refused("---\n# a title\n---\nclient-transport-security: {client-cert-auth: true}\n",
-				 "line 4: unknown key \"further document.client-transport-security\", which may "
-				 "affect access control: did you mean \"client-transport-security\"?");
+	file_reported("---\n# a title\n---\nclient-transport-security: {client-cert-auth: true}\n",
+				  "line 4: unknown key \"further document.client-transport-security\", which may "
+				  "affect access control: did you mean \"client-transport-security\"?");
 }
 
 /* etcd passes over all keys of transport security at the top of a file.  What keeps nobody out may be there. */
@@ -118,36 +118,39 @@ keys_without_restriction_are_passed_over_at_the_top(void **state)
 		"tls: {cert-file: /c, client-cert-auth: true}",
 		"client-transport-security: {certfile: /c}",
 	};
-	char error[CONFIG_ERROR_SIZE];
 
 	(void) state;
 	for (size_t i = 0; i < lengthof(harmless); i++)
 	{
 		file_accepted(harmless[i]);
 		told("unknown key in the configuration file - ignoring");
+		assert_false(config_ignores_protection());
 	}
 	for (size_t i = 0; i < lengthof(restricting); i++)
 	{
-		if (config_file_parse(restricting[i], strlen(restricting[i]), error) ||
-			strstr(error, "which may affect access control") == NULL)
-			fail_msg("%s: %s", restricting[i], error);
+		write_config(restricting[i], strlen(restricting[i]));
+		accepted(config_argument);
+		assert_true(config_ignores_protection());
+		told("which may affect access control");
 	}
 }
 
 static void
-misspelled_names_are_refused(void **state)
+misspelled_names_are_reported(void **state)
 {
 	(void) state;
-	file_refused("tls-min-verson: TLS1.3\n",
-				 "line 1: unknown key \"tls-min-verson\", which may affect access control: did you "
-				 "mean \"tls-min-version\"?");
-	file_refused("cipher-suite: [a]\n", "line 1: unknown key \"cipher-suite\", which may affect "
-										"access control: did you mean \"cipher-suites\"?");
-	file_refused("listen-client-url: http://127.0.0.1:1\n",
-				 "line 1: unknown key \"listen-client-url\", which may affect access control: did "
-				 "you mean \"listen-client-urls\"?");
-	file_refused("auth_token: jwt\n", "line 1: unknown key \"auth_token\", which may affect access "
-									  "control: did you mean \"auth-token\"?");
+	file_reported(
+		"tls-min-verson: TLS1.3\n",
+		"line 1: unknown key \"tls-min-verson\", which may affect access control: did you "
+		"mean \"tls-min-version\"?");
+	file_reported("cipher-suite: [a]\n", "line 1: unknown key \"cipher-suite\", which may affect "
+										 "access control: did you mean \"cipher-suites\"?");
+	file_reported("listen-client-url: http://127.0.0.1:1\n",
+				  "line 1: unknown key \"listen-client-url\", which may affect access control: did "
+				  "you mean \"listen-client-urls\"?");
+	file_reported("auth_token: jwt\n",
+				  "line 1: unknown key \"auth_token\", which may affect access "
+				  "control: did you mean \"auth-token\"?");
 }
 
 /* Keys that people add for their own tools. */
@@ -174,13 +177,13 @@ other_unknown_keys_are_passed_over(void **state)
 	/* An anchor that nobody refers to does not turn a key at the top into a template. */
 	file_accepted("trusted-ca-file: &ca /a\nclient-transport-security: {trusted-ca-file: *ca}\n");
 	assert_string_equal(config.trusted_ca_file, "/a");
-	file_refused("trusted-ca-file: &ca /a\n",
-				 "line 1: unknown key \"trusted-ca-file\", which may affect access control: did "
-				 "you mean \"client-transport-security.trusted-ca-file\"?");
-	file_refused("client-transport-securty: &x {client-cert-auth: true}\n"
-				 "peer-transport-security: *x\n",
-				 "line 1: unknown key \"client-transport-securty\", which may affect access "
-				 "control: did you mean \"client-transport-security\"?");
+	file_reported("trusted-ca-file: &ca /a\n",
+				  "line 1: unknown key \"trusted-ca-file\", which may affect access control: did "
+				  "you mean \"client-transport-security.trusted-ca-file\"?");
+	file_reported("client-transport-securty: &x {client-cert-auth: true}\n"
+				  "peer-transport-security: *x\n",
+				  "line 1: unknown key \"client-transport-securty\", which may affect access "
+				  "control: did you mean \"client-transport-security\"?");
 }
 
 static void
@@ -201,9 +204,9 @@ values_that_mean_nothing_are_never_off(void **state)
 		"peer-transport-security: {allowed-cn: ['']}\n",
 		"line 1: \"peer-transport-security.allowed-cn\" has an empty entry, or one with a comma, "
 		"or is too long");
-	file_refused("client-transport-security:\n  client-cert-auth:\n",
-				 "line 2: \"client-transport-security.client-cert-auth\" has no value: set it to "
-				 "true or false");
+	file_reported("client-transport-security:\n  client-cert-auth:\n",
+				  "line 2: \"client-transport-security.client-cert-auth\" has no value: set it to "
+				  "true or false");
 	file_accepted("client-transport-security: {client-cert-auth: on, auto-tls: No}\n");
 	assert_true(config.client_cert_auth);
 	assert_false(config.auto_tls);
@@ -226,7 +229,7 @@ lists_of_names_have_no_holes(void **state)
 }
 
 static void
-misspelled_variables_are_refused(void **state)
+misspelled_variables_are_reported(void **state)
 {
 	/* Kubernetes sets such variables for services, and some images have their own. */
 	static const char *const others[] = {"ETCD_SERVICE_HOST",
@@ -250,19 +253,22 @@ misspelled_variables_are_refused(void **state)
 
 	(void) state;
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "true", 1);
-	refused("", "unknown environment variable ETCD_CLIENT_CERT_AUT, which may affect access "
-				"control; did you mean ETCD_CLIENT_CERT_AUTH?");
+	reported("", "unknown environment variable ETCD_CLIENT_CERT_AUT, which may affect access "
+				 "control; did you mean ETCD_CLIENT_CERT_AUTH?");
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "/certs/client.crt", 1);
 	accepted("");
+	not_told("may affect access control");
 	(void) setenv("ETCD_CLIENT_CERT_AUT", "", 1);
 	accepted("");
+	not_told("may affect access control");
 	(void) setenv("RUSD_TRUSTED-CA-FILE", "x", 1);
-	refused("", "unknown environment variable RUSD_TRUSTED-CA-FILE, which may affect access "
-				"control; did you mean RUSD_TRUSTED_CA_FILE?");
+	reported("", "unknown environment variable RUSD_TRUSTED-CA-FILE, which may affect access "
+				 "control; did you mean RUSD_TRUSTED_CA_FILE?");
 	(void) unsetenv("RUSD_TRUSTED-CA-FILE");
 	for (size_t i = 0; i < lengthof(others); i++)
 		(void) setenv(others[i], "x", 1);
 	accepted("");
+	not_told("may affect access control");
 	told("ETCD_CLIENT_PORT");
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "yes", 1);
 	refused(
@@ -280,16 +286,19 @@ a_misspelled_variable_is_harmless_where_nothing_is_lost(void **state)
 	(void) state;
 	(void) setenv("ETCD_LISTEN_PEER_URL", "http://127.0.0.1:1", 1);
 	accepted("");
+	not_told("may affect access control");
 	/* Without the value, which may be a password. */
 	told(
 		"\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCD_LISTEN_PEER_"
 		"URL\"");
 	(void) setenv("ETCD_TRUSTED_CAFILE", "/ca", 1);
-	refused("", "unknown environment variable ETCD_TRUSTED_CAFILE, which may affect access "
-				"control; did you mean ETCD_TRUSTED_CA_FILE?");
+	reported("", "unknown environment variable ETCD_TRUSTED_CAFILE, which may affect access "
+				 "control; did you mean ETCD_TRUSTED_CA_FILE?");
 	accepted("--trusted-ca-file=/ca");
+	not_told("may affect access control");
 	(void) setenv("ETCD_TRUSTED_CA_FILE", "/ca", 1);
 	accepted("");
+	not_told("may affect access control");
 }
 
 static void
@@ -323,6 +332,15 @@ refused_with(const char *arguments, const char *part)
 	told(part);
 }
 
+static void
+reported_with(const char *arguments, const char *part)
+{
+	refused_with(config_keep_formatted("%s --strict-security", arguments), part);
+	accepted(arguments);
+	assert_true(config_ignores_protection());
+	told(part);
+}
+
 /* Returns the arguments for this file and these flags. */
 static const char *
 next_to_file(const char *text, const char *flags)
@@ -348,11 +366,15 @@ restrictions_apply_next_to_a_file(void **state)
 							: param->type == PARAM_ENUM    ? "refuse"
 														   : "read";
 		char text[128];
+		const char *file = strcmp(param->flag, "peer-secret-file") != 0
+							   ? "name: a\n"
+							   : "listen-peer-urls: https://127.0.0.1:1\n"
+								 "initial-advertise-peer-urls: https://127.0.0.1:1\n";
 
 		if (param_role(param) != PARAM_RESTRICTS)
 			continue;
 		(void) snprintf(text, sizeof(text), "--%s=%s", param->flag, value);
-		accepted(next_to_file("name: a\n", text));
+		accepted(next_to_file(file, text));
 		assert_false(param_is_default(param, &config));
 		not_told("is ignored");
 		param_variable(param, param_section(param)->own ? "RUSD_" : "ETCD_", text, sizeof(text));
@@ -371,7 +393,7 @@ restrictions_apply_next_to_a_file(void **state)
 }
 
 static void
-a_file_cannot_undo_a_restriction(void **state)
+a_file_that_undoes_a_restriction_is_reported(void **state)
 {
 	static const char *const conflicts[][2] = {
 		{"client-transport-security: {client-cert-auth: false}", "--client-cert-auth"},
@@ -389,47 +411,53 @@ a_file_cannot_undo_a_restriction(void **state)
 	{
 		(void) snprintf(want, sizeof(want), "%.*s conflicts with the configuration file",
 						(int) strcspn(conflicts[i][1], "="), conflicts[i][1]);
-		refused_with(next_to_file(conflicts[i][0], conflicts[i][1]), want);
+		reported_with(next_to_file(conflicts[i][0], conflicts[i][1]), want);
 	}
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "true", 1);
-	refused_with(next_to_file(conflicts[0][0], ""), "ETCD_CLIENT_CERT_AUTH conflicts with");
+	reported_with(next_to_file(conflicts[0][0], ""), "ETCD_CLIENT_CERT_AUTH conflicts with");
+	reported_with(next_to_file("name: a", "--client-cert-auth"),
+				  "ETCD_CLIENT_CERT_AUTH is shadowed");
+	assert_true(config.client_cert_auth);
+	(void) setenv("ETCD_CLIENT_CERT_AUTH", "yes", 1);
+	reported_with(config_argument, "for ETCD_CLIENT_CERT_AUTH: parse error");
 	/* Neither the same value, nor a weaker one, nor another certificate loses protection. */
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "false", 1);
 	accepted(next_to_file(
 		"client-transport-security: {client-cert-auth: true, trusted-ca-file: a, cert-file: c}",
 		"--trusted-ca-file=a --cert-file=d --sandbox=false --peer-auto-tls"));
+	not_told("conflicts with");
 	assert_true(config.client_cert_auth && config.sandbox && !config.peer_auto_tls);
 	assert_string_equal(config.cert_file, "c");
 }
 
 static void
-a_later_value_cannot_undo_a_restriction(void **state)
+a_later_value_that_undoes_a_restriction_is_reported(void **state)
 {
 	(void) state;
-	refused_with("--client-cert-auth --client-cert-auth=false", "is given twice");
-	refused_with("--trusted-ca-file=a --trusted-ca-file=", "is given twice");
-	refused_with("--client-crl-file=a --client-crl-file=b", "is given twice");
+	reported_with("--client-cert-auth --client-cert-auth=false", "is given twice");
+	reported_with("--trusted-ca-file=a --trusted-ca-file=", "is given twice");
+	reported_with("--client-crl-file=a --client-crl-file=b", "is given twice");
 	accepted("--client-cert-auth=false --client-cert-auth --trusted-ca-file=a --trusted-ca-file=b "
 			 "--bcrypt-cost=4 --bcrypt-cost=10 --sandbox=false --audit-log-users=");
+	not_told("is given twice");
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "true", 1);
 	(void) setenv("RUSD_CLIENT_CERT_AUTH", "false", 1);
-	refused_with("", "RUSD_CLIENT_CERT_AUTH: this security setting is given twice");
+	reported_with("", "--client-cert-auth is given twice");
 }
 
 static void
-misspelled_passwords_and_audit_settings_are_refused(void **state)
+a_root_password_is_never_ignored(void **state)
 {
 	static const char *const variables[][2] = {
 		{"ETCD_ROOT_PASSWD", "did you mean ETCD_ROOT_PASSWORD_FILE?"},
 		{"RUSD_ROT_PASSWORD", "did you mean RUSD_ROOT_PASSWORD_FILE?"},
-		{"ETCD_AUDIT_LOG", "did you mean RUSD_AUDIT_LOG?"},
-		{"ETCD_TRUSTED_CAFILE", "did you mean ETCD_TRUSTED_CA_FILE?"},
 		{"\xef\xbb\xbf"
 		 "ETCD_ROOT_PASSWORD",
 		 "byte order mark"},
 	};
 	static const char *const files[] = {"root-password: hunter2", "auth: {rootPassword: hunter2}",
-										"audit_log: a", "discovery-cacert: a"};
+										"client-transport-security: {root-password: hunter2}",
+										"client-transport-securty: {root-password: hunter2}"};
 
 	(void) state;
 	for (size_t i = 0; i < lengthof(variables); i++)
@@ -445,6 +473,15 @@ misspelled_passwords_and_audit_settings_are_refused(void **state)
 		refused_with(next_to_file(files[i], ""), "which may affect access control");
 		not_told("hunter2");
 	}
+	refused_with("--root-password-file=a --root-password-file=", "is given twice");
+	refused_with(next_to_file("root-password-file: a", "--root-password-file=b"), "conflicts with");
+	refused_with(next_to_file("root-password-file: a\nroot-password-file: b", ""), "is also set");
+	refused_with(next_to_file("strict-security: false", "--strict-security"), "conflicts with");
+	/* Other misspelled settings are only reported. */
+	reported_with(next_to_file("audit_log: a", ""), "which may affect access control");
+	reported_with(next_to_file("discovery-cacert: a", ""), "which may affect access control");
+	(void) setenv("ETCD_AUDIT_LOG", "a", 1);
+	reported_with(next_to_file("name: a", ""), "did you mean RUSD_AUDIT_LOG?");
 }
 
 #define CLIENT_TLS                                                                                 \
@@ -453,9 +490,9 @@ misspelled_passwords_and_audit_settings_are_refused(void **state)
 #define PEER_TLS "--listen-peer-urls=https://127.0.0.1:3 --peer-cert-file=c --peer-key-file=k "
 
 static void
-restrictions_that_apply_to_nothing_are_refused(void **state)
+restrictions_that_apply_to_nothing_are_reported(void **state)
 {
-	/* Flags, and the one that is refused. */
+	/* Flags, and the one that is reported. */
 	static const char *const cases[][2] = {
 		{"--client-cert-auth", "--client-cert-auth"},
 		{"--cert-file=c --key-file=k --trusted-ca-file=a", "--trusted-ca-file"},
@@ -476,21 +513,10 @@ restrictions_that_apply_to_nothing_are_refused(void **state)
 	(void) state;
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{
-		FILE *file = tmpfile();
-		char want[128];
-		int saved;
-		bool applies;
-
-		assert_non_null(file);
-		accepted(cases[i][0]);
-		saved = catch_fd(STDERR_FILENO, file);
-		applies = config_protection_applies();
-		release_fd(STDERR_FILENO, saved, file, errors, sizeof(errors));
-		assert_int_equal(applies, cases[i][1] == NULL);
-		if (applies)
-			continue;
-		(void) snprintf(want, sizeof(want), "%s cannot take effect", cases[i][1]);
-		told(want);
+		if (cases[i][1] != NULL)
+			reported_with(cases[i][0], config_keep_formatted("%s cannot take effect", cases[i][1]));
+		else
+			accepted(config_keep_formatted("%s --strict-security", cases[i][0]));
 	}
 }
 
@@ -500,21 +526,21 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		file_test(unknown_keys_of_transport_security_are_refused),
-		file_test(what_belongs_to_transport_security_is_refused_elsewhere),
+		file_test(unknown_keys_of_transport_security_are_reported),
+		file_test(what_belongs_to_transport_security_is_reported_elsewhere),
 		file_test(keys_without_restriction_are_passed_over_at_the_top),
-		file_test(misspelled_names_are_refused),
+		file_test(misspelled_names_are_reported),
 		file_test(other_unknown_keys_are_passed_over),
 		file_test(values_that_mean_nothing_are_never_off),
 		plain_test(lists_of_names_have_no_holes),
-		plain_test(misspelled_variables_are_refused),
+		plain_test(misspelled_variables_are_reported),
 		plain_test(a_misspelled_variable_is_harmless_where_nothing_is_lost),
 		plain_test(limits_without_effect_are_told),
 		file_test(restrictions_apply_next_to_a_file),
-		file_test(a_file_cannot_undo_a_restriction),
-		plain_test(a_later_value_cannot_undo_a_restriction),
-		file_test(misspelled_passwords_and_audit_settings_are_refused),
-		plain_test(restrictions_that_apply_to_nothing_are_refused),
+		file_test(a_file_that_undoes_a_restriction_is_reported),
+		plain_test(a_later_value_that_undoes_a_restriction_is_reported),
+		file_test(a_root_password_is_never_ignored),
+		plain_test(restrictions_that_apply_to_nothing_are_reported),
 	};
 
 	return cmocka_run_group_tests_name("config guards", tests, NULL, NULL);

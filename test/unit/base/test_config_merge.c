@@ -83,7 +83,7 @@ what_is_no_mapping_cannot_be_merged(void **state)
 	/* A quoted << is an ordinary key. */
 	file_accepted("'<<': {name: a}\n");
 	assert_string_equal(config.name, "default");
-	file_refused(
+	file_reported(
 		"client-transport-security: {'<<': {client-cert-auth: true}}\n",
 		"line 1: unknown key \"client-transport-security.<<\", which may affect access control");
 }
@@ -117,27 +117,28 @@ static void
 who_is_let_in_has_one_answer(void **state)
 {
 	(void) state;
-	file_refused(
+	file_reported(
 		"client-transport-security:\n  client-cert-auth: true\n  client-cert-auth: false\n",
 		"line 3: \"client-transport-security.client-cert-auth\" is also set in line 2, and that "
 		"value would be ignored: remove one of them");
-	file_refused(
+	file_reported(
 		"client-transport-security:\n  client-cert-auth: true\n"
 		"  <<: {client-cert-auth: false}\n",
 		"line 3: \"client-transport-security.client-cert-auth\" is also set in line 2, and that "
 		"value would be ignored: put \"<<\" before the keys that replace what it merges");
-	file_refused("client-transport-security: {client-cert-auth: true}\n"
-				 "client-transport-security: {cert-file: a}\n",
-				 "line 2: \"client-transport-security\" is also set in line 1, and that value "
-				 "would be ignored: remove one of them");
-	file_refused("tls-min-version: TLS1.3\nTLS-min-version: TLS1.2\n",
-				 "line 1: \"tls-min-version\" is also set in line 2, and that value would be "
-				 "ignored: remove one of them");
+	file_reported("client-transport-security: {client-cert-auth: true}\n"
+				  "client-transport-security: {cert-file: a}\n",
+				  "line 2: \"client-transport-security\" is also set in line 1, and that value "
+				  "would be ignored: remove one of them");
+	file_reported("tls-min-version: TLS1.3\nTLS-min-version: TLS1.2\n",
+				  "line 1: \"tls-min-version\" is also set in line 2, and that value would be "
+				  "ignored: remove one of them");
 	/* An empty key must not replace a merged value here.  For other keys it means the default. */
-	file_refused("client-transport-security:\n  <<: {trusted-ca-file: a}\n  trusted-ca-file:\n",
-				 "line 3: \"client-transport-security.trusted-ca-file\" is also set in line 2, and "
-				 "that value would be ignored: remove one of them");
-	file_refused(
+	file_reported(
+		"client-transport-security:\n  <<: {trusted-ca-file: a}\n  trusted-ca-file:\n",
+		"line 3: \"client-transport-security.trusted-ca-file\" is also set in line 2, and "
+		"that value would be ignored: remove one of them");
+	file_reported(
 		"<<: {peer-transport-security: {client-cert-auth: true}}\npeer-transport-security:\n",
 		"line 2: \"peer-transport-security\" is also set in line 1, and that value would be "
 		"ignored: remove one of them");
@@ -162,7 +163,7 @@ who_is_let_in_has_one_answer(void **state)
 
 /*
  * A section replaces a merged one as a whole, as in etcd.  Keys that only the merged one had are
- * gone, and the log says so.  A restriction that is lost prevents startup.
+ * gone, and the log says so.  A restriction that is lost raises a condition.
  */
 static void
 a_section_replaces_a_merged_one(void **state)
@@ -172,7 +173,7 @@ a_section_replaces_a_merged_one(void **state)
 		"whole\",\"key\":\"client-transport-security.key-file\",\"line\":2";
 
 	(void) state;
-	file_refused(
+	file_reported(
 		"all: &all\n  client-transport-security: &tls {trusted-ca-file: ca, cert-file: a}\n"
 		"<<: *all\nclient-transport-security: {cert-file: b}\n",
 		"line 2: \"client-transport-security.trusted-ca-file\" would be ignored, because line 4 "

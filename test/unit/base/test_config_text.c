@@ -105,10 +105,10 @@ what_editors_put_there_is_named(void **state)
 	file_refused("name: a\nclient-transport-security:\n\tclient-cert-auth: true\n",
 				 "line 3: found character that cannot start any token while scanning for the next "
 				 "token; found a tab in the indentation (use spaces)");
-	file_refused("client-transport-security:\n\xc2\xa0 client-cert-auth: true\n",
-				 "line 2: unknown key \"\xc2\xa0 client-cert-auth\", which may affect access "
-				 "control: did you mean \"client-transport-security.client-cert-auth\"? Found a "
-				 "no-break space (U+00A0) instead of a plain one");
+	file_reported("client-transport-security:\n\xc2\xa0 client-cert-auth: true\n",
+				  "line 2: unknown key \"\xc2\xa0 client-cert-auth\", which may affect access "
+				  "control: did you mean \"client-transport-security.client-cert-auth\"? Found a "
+				  "no-break space (U+00A0) instead of a plain one");
 	file_refused("name:\xc2\xa0"
 				 "a\nmax-txn-ops: 1\n",
 				 "line 2: mapping values are not allowed in this context; in line 1 found a "
@@ -123,12 +123,12 @@ what_editors_put_there_is_named(void **state)
 	file_refused("name: \xe2\x80\x9c"
 				 "a\xe2\x80\x9d\n",
 				 "line 1: \"name\" has a typographic quote (U+201C) instead of a plain one");
-	file_refused("client-transport-security: {client\xe2\x80\x93"
-				 "cert-auth: true}\n",
-				 "line 1: unknown key \"client-transport-security.client\xe2\x80\x93"
-				 "cert-auth\", which may affect access control: did you mean "
-				 "\"client-transport-security.client-cert-auth\"? Found a typographic dash "
-				 "(U+2013) instead of a plain one");
+	file_reported("client-transport-security: {client\xe2\x80\x93"
+				  "cert-auth: true}\n",
+				  "line 1: unknown key \"client-transport-security.client\xe2\x80\x93"
+				  "cert-auth\", which may affect access control: did you mean "
+				  "\"client-transport-security.client-cert-auth\"? Found a typographic dash "
+				  "(U+2013) instead of a plain one");
 	file_refused("name: a\ndata-dir: /Gr\xf6\xdf"
 				 "e\n",
 				 "line 2: \"data-dir\" has an invalid UTF-8 byte (save the file as UTF-8)");

@@ -380,8 +380,16 @@ configure_read_options(char *list, Options *options, char message[MESSAGE_SIZE])
 		*value++ = '\0';
 		place = configure_place_of(options, name);
 		if (place == NULL)
-			return refuse(message, "%s is unknown: use sign-method, priv-key, pub-key or ttl",
-						  name);
+		{
+			(void) refuse(
+				message,
+				"--auth-token option %s is unknown: use sign-method, priv-key, pub-key or ttl",
+				name);
+			if (!config_report_ignored(message))
+				return false;
+			*message = '\0';
+			continue;
+		}
 		if (*place != NULL)
 			return refuse(message, "%s is given twice", name);
 		*place = value;
@@ -501,7 +509,10 @@ tokens_configure(void)
 			refuse(message,
 				   "unknown token type \"%s\": use simple, jwt, or an empty value for none", kind);
 	else if (good && list != NULL)
-		good = refuse(message, "only jwt has options: simple tokens use --auth-token-ttl");
+	{
+		(void) refuse(message, "only jwt has options: simple tokens use --auth-token-ttl");
+		good = config_report_ignored(message);
+	}
 	if (!good)
 	{
 		tokens_forget_key();

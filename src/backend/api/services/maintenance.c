@@ -483,14 +483,14 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 }
 
 static void
-list_conditions(const Rpc *rpc, StatusText *text)
+list_conditions(const Rpc *rpc, ConditionEffect min_effect, StatusText *text)
 {
 	Conditions conditions;
 
 	conditions_read(rpc->shm, rpc->now_ns, &conditions);
 	for (Condition i = 0; i < CONDITION_COUNT; i++)
 	{
-		if (!conditions.is_raised[i])
+		if (!conditions.is_raised[i] || condition_effect(i) < min_effect)
 			continue;
 		condition_describe(i, conditions.details[i], text->conditions[i]);
 		text->errors[text->count++] = text->conditions[i];
@@ -560,7 +560,7 @@ maintenance_status(RpcCall *call)
 	}
 	else if (status != RUSD_OK)
 		return status;
-	list_conditions(rpc, text);
+	list_conditions(rpc, EFFECT_WARNING, text);
 	root = &shared->snapshot.root;
 	header_fill_at(rpc, &header, root->revision);
 	response.header = &header;
@@ -614,7 +614,7 @@ maintenance_conditions(RpcCall *call, Bytes *lines)
 		return RUSD_MEMORY_EXCEEDED;
 	/* The store is not read, because it may not be open yet. */
 	list_errors(rpc, control, NULL, leader_status(call, control) == RUSD_OK, text);
-	list_conditions(rpc, text);
+	list_conditions(rpc, EFFECT_NOTICE, text);
 	if (!control->ready)
 		text->errors[text->count++] = (char *) (uintptr_t) startup_wait(rpc->shm, control);
 	for (size_t i = 0; i < text->count; i++)

@@ -149,6 +149,13 @@ conditions_find(const Shm *shm, uint64_t now_ns, ConditionEffect effect)
 	return NULL;
 }
 
+ConditionEffect
+condition_effect(Condition condition)
+{
+	Assert(condition < CONDITION_COUNT);
+	return condition_table[condition].effect;
+}
+
 const char *
 condition_name(Condition condition)
 {

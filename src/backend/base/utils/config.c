@@ -268,7 +268,7 @@ has_variable(const Param *param, const char *prefix)
 	return *prefix == 'E' ? !param_section(param)->own : param->today == NULL;
 }
 
-/* Takes a flag or variable.  A later value wins, unless it undoes a protection [utils-7]. */
+/* Takes a flag or variable.  A later value wins, and is reported if it undoes a protection [utils-7]. */
 static bool
 take_over_earlier(const Param *param, const char *value, ParamSource source,
 				  char reason[CONFIG_ERROR_SIZE])
@@ -278,9 +278,19 @@ take_over_earlier(const Param *param, const char *value, ParamSource source,
 
 	if (!config_take_given(param, value, source, reason))
 		return false;
-	return !is_repeated || !protection_is_revoked(param, &before) ||
-		   refuse(reason, "this security setting is given twice, and the stricter value would be "
-						  "ignored: remove one of them");
+	if (!is_repeated || !protection_is_revoked(param, &before))
+		return true;
+	(void) refuse(
+		reason, "--%s is given twice, and the stricter value would be ignored: remove one of them",
+		param->flag);
+	return protection_ignore(param, NULL, reason);
+}
+
+/* etcd reads no variables next to a configuration file, so it starts with an unusable one. */
+static bool
+may_skip_variable(const Param *param, const char *reason)
+{
+	return *config.config_file != '\0' && protection_ignore(param, NULL, reason);
 }
 
 /* As with etcd, a parameter may not be given both as a flag and as a variable. */
@@ -297,6 +307,9 @@ read_variable(const Param *param, const char *prefix, ParamSource source)
 		return true;
 	if (config_source(param) == SOURCE_FLAG)
 	{
+		(void) refuse(error, "%s is shadowed by --%s: remove one of them", variable, param->flag);
+		if (may_skip_variable(param, error))
+			return true;
 		log_error("conflicting environment variable is shadowed by corresponding command-line flag "
 				  "(either unset environment variable or disable flag))",
 				  LOG_TEXT("environment-variable", variable));
@@ -310,6 +323,8 @@ read_variable(const Param *param, const char *prefix, ParamSource source)
 		return true;
 	(void) snprintf(error, sizeof(error), "invalid value \"%.300s\" for %s: %.500s",
 					config_shown(param, value), variable, reason);
+	if (may_skip_variable(param, error))
+		return true;
 	(void) config_refuse(error);
 	return false;
 }
@@ -347,17 +362,24 @@ unknown_length(const char *entry)
 	return length;
 }
 
-/* Next to a configuration file, only a security setting is lost because of it. */
+/* Returns false if the node must not start. */
 static bool
-has_byte_order_mark(const char *entry)
+check_byte_order_mark(const char *entry, char error[CONFIG_ERROR_SIZE])
 {
 	const Param *meant;
 
 	if (strncmp(entry, "\xef\xbb\xbf", 3) != 0 ||
 		(strncmp(entry + 3, "ETCD_", 5) != 0 && strncmp(entry + 3, "RUSD_", 5) != 0))
-		return false;
+		return true;
 	meant = param_meant(entry + 8, strcspn(entry + 8, "="));
-	return *config.config_file == '\0' || (meant != NULL && param_role(meant) == PARAM_RESTRICTS);
+	(void) refuse(error,
+				  "environment variable %.*s begins with a byte order mark: save the file that "
+				  "sets it without one",
+				  (int) Min(strcspn(entry, "="), (size_t) 300), entry);
+	if (meant != NULL && param_role(meant) == PARAM_RESTRICTS)
+		return protection_ignore(meant, NULL, error);
+	/* A configuration file replaces all other variables anyway. */
+	return *config.config_file != '\0';
 }
 
 static bool
@@ -368,28 +390,15 @@ is_set_elsewhere(const Param *param)
 			(getenv("ETCD_ROOT_PASSWORD") != NULL || getenv("RUSD_ROOT_PASSWORD") != NULL));
 }
 
-/*
- * Returns false if the node must not start.  There are two reasons: a byte order mark before the
- * name, or an unknown name that resembles the name of a parameter that restricts access [utils-7].
- */
+/* Reports a misspelled security setting [utils-7].  Returns false if the node must not start. */
 static bool
-check_unknown(const char *entry)
+check_unknown(const char *entry, char error[CONFIG_ERROR_SIZE])
 {
 	size_t length = unknown_length(entry);
 	const Param *meant = length > 5 ? param_meant(entry + 5, length - 5) : NULL;
 	const Param *today = meant != NULL ? param_today(meant) : NULL;
 	char variable[VARIABLE_SIZE];
-	char error[CONFIG_ERROR_SIZE];
 
-	if (has_byte_order_mark(entry))
-	{
-		(void) refuse(error,
-					  "environment variable %.*s begins with a byte order mark: save the file that "
-					  "sets it without one",
-					  (int) Min(strcspn(entry, "="), (size_t) 300), entry);
-		(void) config_refuse(error);
-		return false;
-	}
 	/* Start scripts and clients of etcd have variables of their own with similar names. */
 	if (today == NULL || param_role(today) != PARAM_RESTRICTS || is_set_elsewhere(meant))
 		return true;
@@ -403,8 +412,7 @@ check_unknown(const char *entry)
 		error,
 		"unknown environment variable %.*s, which may affect access control; did you mean %s?",
 		(int) Min(length, (size_t) 300), entry, variable);
-	(void) config_refuse(error);
-	return false;
+	return protection_ignore(today, NULL, error);
 }
 
 /* These functions return false if the node must not start. */
@@ -427,11 +435,11 @@ variables_read(void)
 }
 
 static bool
-variables_check_unknown(void)
+variables_check_unknown(char error[CONFIG_ERROR_SIZE])
 {
 	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
 	{
-		if (!check_unknown(*entry))
+		if (!check_byte_order_mark(*entry, error) || !check_unknown(*entry, error))
 			return false;
 	}
 	return true;
@@ -659,6 +667,7 @@ config_parse(int argc, char **argv)
 
 	Check(ignored_flag_count <= MAX_IGNORED);
 	config_forget();
+	protection_forget();
 	memset(ignored_given, 0, sizeof(ignored_given));
 	memset(idle_flags, 0, sizeof(idle_flags));
 	memset(repeated_flags, 0, sizeof(repeated_flags));
@@ -676,13 +685,15 @@ config_parse(int argc, char **argv)
 		return EXIT_REFUSED;
 	if (file != NULL ? !replace_by_file(error) : !old_names_apply(error))
 		return config_refuse(error);
-	if (!variables_check_unknown())
-		return EXIT_REFUSED;
+	if (!variables_check_unknown(error))
+		return config_refuse(error);
 	if (config_is_set("default-listen-client-urls") && !config_is_set("listen-client-urls"))
 		config.listen_client_urls = config.default_listen_client_urls;
 	if (!config_check(&config, error))
 		return config_refuse(error);
 	config_derive(&config);
+	if (!protection_check(error))
+		return config_refuse(error);
 	/* Each later reload begins with this copy, so a line deleted from the file loses its effect. */
 	without_reload = config;
 	return apply_reload_file(&config, error) == RUSD_OK ? GO_ON : config_refuse(error);
@@ -742,5 +753,6 @@ config_announce(void)
 		if (ignored_given[i])
 			log_warn("flag is no longer supported - ignoring", LOG_TEXT("flag", ignored_flags[i]));
 	}
+	protection_announce();
 	config_warn(&config);
 }

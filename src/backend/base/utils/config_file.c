@@ -288,8 +288,8 @@ key_may_restrict(const char *path)
  * Each value is turned into a text, and then read like the value of a flag.  For each key the same
  * types of values are accepted as in etcd.  For a value of another type, the error names the line.
  *
- * Keys that etcd ignores are ignored here too, with a warning.  But an unknown key stops the start
- * if it may have been meant to restrict access [utils-7].
+ * Keys that etcd ignores are ignored here too, with a warning.  An unknown key also raises a
+ * condition if it may have been meant to restrict access [utils-7].
  */
 
 #define PATH_SIZE 256
@@ -324,6 +324,14 @@ config_file_note(const char *message, const char *key, int line, const char *ins
 {
 	if (note_count++ < NOTES_MAX)
 		notes[note_count - 1] = (Note){message, config_keep_text(key), line, instead};
+}
+
+/* For a security setting that is lost, as walk->error explains.  `key` may be NULL. */
+static bool
+ignore_key(const Walk *walk, const char *key)
+{
+	return protection_ignore(key != NULL ? param_find(key, strlen(key)) : NULL, config.config_file,
+							 walk->error);
 }
 
 /* ---- values ---- */
@@ -424,8 +432,11 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 	/* A template may have lost the value.  Samples leave only paths and lists empty. */
 	if (node->kind == NODE_NULL && param->type == PARAM_BOOL &&
 		param_role(param) == PARAM_RESTRICTS)
-		return refuse_line(walk->error, (size_t) node->line,
+	{
+		(void) refuse_line(walk->error, (size_t) node->line,
 						   "\"%s\" has no value: set it to true or false", path);
+		return ignore_key(walk, path);
+	}
 	/* root_password_load() decides whether the path may be empty. */
 	if (node->kind == NODE_NULL && strcmp(param->flag, "root-password-file") == 0)
 		config_came_from(param, SOURCE_CONFIG_FILE);
@@ -512,7 +523,7 @@ refuse_unknown(Walk *walk, int line, const char *path, const char *why)
 					   odd != NULL ? odd : "");
 }
 
-/* Returns false if an unknown key, or one within it, may be meant to restrict access. */
+/* Reports an unknown key, and those within it, if they may be meant to restrict access. */
 static bool
 look_for_guards(Walk *walk, const char *path, const Node *value, int line)
 {
@@ -526,7 +537,11 @@ look_for_guards(Walk *walk, const char *path, const Node *value, int line)
 	if (value->anchored && (strchr(path, '.') != NULL || (value->used && value->kind != NODE_MAP)))
 		return true;
 	if (key_may_restrict(path))
-		return refuse_unknown(walk, line, path, ", which may affect access control");
+	{
+		(void) refuse_unknown(walk, line, path, ", which may affect access control");
+		if (!ignore_key(walk, key_meant(path)))
+			return false;
+	}
 	for (const Pair *pair = value->anchored ? NULL : value->pairs; pair != NULL; pair = pair->next)
 	{
 		char inner[PATH_SIZE];
@@ -546,7 +561,7 @@ pass_over(Walk *walk, const char *path, const Node *value, int line)
 
 	if (!look_for_guards(walk, path, value, line))
 		return false;
-	if (meant != NULL && text_oddity(path, strlen(path), name) != NULL)
+	if (meant != NULL && !key_may_restrict(path) && text_oddity(path, strlen(path), name) != NULL)
 		return refuse_unknown(walk, line, path, "");
 	if (!value->used)
 		config_file_note("unknown key in the configuration file - ignoring", path, line,
@@ -598,7 +613,7 @@ take_key(Walk *walk, const Entry *entry, const char *path)
 
 /*
  * If a mapping contains a section, and "<<" brings another section with the same key, the section
- * that "<<" brings has no effect.  If the section restricts access, this function refuses a restriction
+ * that "<<" brings has no effect.  If the section restricts access, this function reports a restriction
  * that is lost in this way, and warns about other keys.
  */
 static bool
@@ -627,10 +642,14 @@ note_covered(Walk *walk, const Entry *entry, const char *path)
 			continue;
 		extend_path(lost, path, key);
 		if (key_find(lost, &param) == KEY_VALUE && param_role(param) == PARAM_RESTRICTS)
-			return refuse_line(walk->error, (size_t) before.at[i].line,
+		{
+			(void) refuse_line(walk->error, (size_t) before.at[i].line,
 							   "\"%s\" would be ignored, because line %d replaces its whole "
 							   "section: merge inside the section",
 							   lost, entry->line);
+			if (!ignore_key(walk, lost))
+				return false;
+		}
 		config_file_note("ignoring a merged key: its section is replaced as a whole", lost,
 						 before.at[i].line, "");
 	}
@@ -654,11 +673,12 @@ take_doubles(Walk *walk, const Entry *entry, const char *path)
 						 entry->line, "");
 		return true;
 	}
-	return refuse_line(walk->error, (size_t) entry->line,
+	(void) refuse_line(walk->error, (size_t) entry->line,
 					   "\"%s\" is also set in line %d, and that value would be ignored: %s", path,
 					   lost->line,
 					   entry->merged ? "put \"<<\" before the keys that replace what it merges"
 									 : "remove one of them");
+	return ignore_key(walk, path);
 }
 
 /* As in Go's library, upper and lower case make no difference in a key. */
@@ -717,6 +737,8 @@ config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]
 	else if (fine)
 		config_file_note("the configuration file is empty: using defaults", "", 1, "");
 	arena_destroy(&walk.arena);
+	if (fine)
+		error[0] = '\0';
 	return fine;
 }
 

@@ -109,7 +109,7 @@ extern const ParamSection *param_section(const Param *param);
 extern const Param *param_today(const Param *param);
 /*
  * Does the parameter restrict access?  If an unknown name is similar to the name of such a
- * parameter, the node does not start [utils-7].
+ * parameter, it counts as an ignored security setting [utils-7].
  */
 extern bool param_guards(const Param *param);
 /* Is it one of etcd's integer flags that count bytes?  Those also accept a size with a unit. */
@@ -228,11 +228,20 @@ extern bool config_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
 extern void config_warn(const Config *of);
 
 /* ---- config_protect.c: security settings that would be lost ---- */
+/*
+ * Records that a security setting is ignored.  Returns false if it must prevent startup even without
+ * --strict-security.  `param` is NULL if it is unknown, and `file` if the setting is not in a file.
+ */
+extern bool protection_ignore(const Param *param, const char *file, const char *reason);
+extern void protection_forget(void);
+/* Records the settings that apply to nothing, and enforces --strict-security. */
+extern bool protection_check(char error[CONFIG_ERROR_SIZE]);
+extern void protection_announce(void);
 /* Has the value that `config` has just taken undone a protection that `before` asked for? */
 extern bool protection_is_revoked(const Param *param, const Config *before);
 /*
  * For a flag or variable next to --config-file, after the file was read.  Takes the value from
- * `outside` if it protects the member and the file has none.  Fails if the file contradicts it.
+ * `outside` if it protects the member and the file has none.  Otherwise the file wins.
  */
 extern bool protection_keep(const Param *param, const Config *outside, ParamSource source,
 							char error[CONFIG_ERROR_SIZE]);

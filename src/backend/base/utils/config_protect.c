@@ -1,9 +1,10 @@
 /*
  * config_protect.c
- *	  Makes sure that a security setting takes effect or prevents startup [utils-7].
+ *	  Makes sure that a security setting takes effect or is reported [utils-7].
  *
  * A setting can be lost in two ways: another source replaces it, or the member has no listener to
- * which it could apply.  etcd accepts both.
+ * which it could apply.  etcd and earlier versions start in both cases, so a refusal would turn an
+ * upgrade into an outage.  --strict-security opts into it.
  *
  * src/backend/base/utils/config_protect.c
  */
@@ -11,6 +12,67 @@
 
 #include "base/utils/log.h"
 #include "config_int.h"
+
+/* ==== ignored settings ==== */
+
+#define REASONS_MAX 32
+
+/* Collected first, because the log is not open yet and --strict-security may be read last. */
+static const char *reasons[REASONS_MAX];
+static int ignored_count;
+
+void
+protection_forget(void)
+{
+	ignored_count = 0;
+}
+
+bool
+protection_ignore(const Param *param, const char *file, const char *reason)
+{
+	static const char mandatory[] =
+		"root-password-file,auto-enable-auth,peer-secret-file,strict-security";
+
+	if (param != NULL && config_list_has(mandatory, param->flag, strlen(param->flag)))
+		return false;
+	if (ignored_count < REASONS_MAX)
+		reasons[ignored_count] = file != NULL ? config_keep_formatted("%.300s: %s", file, reason)
+											  : config_keep_text(reason);
+	ignored_count++;
+	return true;
+}
+
+static void
+log_ignored(const char *reason)
+{
+	/* An error, so that --log-level=error does not hide what the condition refers to. */
+	log_error("ignoring a security setting: this member may be less protected than intended",
+			  LOG_TEXT("reason", reason));
+}
+
+void
+protection_announce(void)
+{
+	for (int i = 0; i < Min(ignored_count, REASONS_MAX); i++)
+		log_ignored(reasons[i]);
+	if (ignored_count > REASONS_MAX)
+		log_ignored(config_keep_formatted("%d more are not listed", ignored_count - REASONS_MAX));
+}
+
+bool
+config_report_ignored(const char *reason)
+{
+	if (config.strict_security)
+		return false;
+	log_ignored(reason);
+	return protection_ignore(NULL, NULL, reason);
+}
+
+bool
+config_ignores_protection(void)
+{
+	return ignored_count > 0;
+}
 
 /* ==== settings that another source replaces ==== */
 
@@ -80,11 +142,12 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 	{
 		param_variable(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", variable,
 					   sizeof(variable));
-		return refuse(error,
+		(void) refuse(error,
 					  "%s%s conflicts with the configuration file %.600s, and ignoring it could "
 					  "leave this member less protected: set it only in the file",
 					  source == SOURCE_FLAG ? "--" : "",
 					  source == SOURCE_FLAG ? param->flag : variable, config.config_file);
+		return protection_ignore(param, NULL, error);
 	}
 	/* Empty values are taken too, because later checks refuse some of them. */
 	if (file_has(param) || (role != PARAM_RESTRICTS && role != PARAM_IDENTIFIES))
@@ -95,16 +158,6 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 }
 
 /* ==== settings that apply to nothing ==== */
-
-/* Returns the first of these flags that does not have its default, or NULL. */
-static const char *
-first_changed(const char *const *flags)
-{
-	for (; *flags != NULL; flags++)
-		if (!param_is_default(param_find(*flags, strlen(*flags)), &config))
-			return *flags;
-	return NULL;
-}
 
 #define FLAGS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
@@ -149,7 +202,7 @@ has_plain_peer_url(void)
 }
 
 bool
-config_protection_applies(void)
+protection_check(char error[CONFIG_ERROR_SIZE])
 {
 	bool peers_listen = config_urls_have_tls(config.listen_peer_urls);
 	const struct
@@ -191,16 +244,19 @@ config_protection_applies(void)
 	};
 
 	for (size_t i = 0; i < lengthof(rules); i++)
-	{
-		const char *flag = rules[i].holds ? first_changed(rules[i].flags) : NULL;
-		char error[CONFIG_ERROR_SIZE];
+		for (const char *const *flag = rules[i].flags; rules[i].holds && *flag != NULL; flag++)
+		{
+			const Param *param = param_find(*flag, strlen(*flag));
 
-		if (flag == NULL)
-			continue;
-		(void) refuse(error, "--%s cannot take effect, because %s, or remove the setting", flag,
-					  rules[i].reason);
-		log_error("failed to verify flags", LOG_TEXT("error", error));
-		return false;
-	}
-	return true;
+			if (param_is_default(param, &config))
+				continue;
+			(void) refuse(error, "--%s cannot take effect, because %s, or remove the setting",
+						  *flag, rules[i].reason);
+			/* A secret and certificates contradict each other, and no release started with both. */
+			if (*config.peer_secret_file != '\0' && strncmp(*flag, "peer-", 5) == 0)
+				return false;
+			if (!protection_ignore(param, NULL, error))
+				return false;
+		}
+	return ignored_count == 0 || !config.strict_security || refuse(error, "%s", reasons[0]);
 }

@@ -356,6 +356,15 @@ set_options(void)
 	sides[TLS_TO_PEERS].options = to_peers;
 }
 
+/* No CA signs the certificates of --peer-auto-tls, so these settings would reject every peer. */
+static void
+drop_verification(TlsOptions *options)
+{
+	options->demand_certificate = false;
+	options->ca_file = options->crl_file = "";
+	options->allowed_cn = options->allowed_hostname = "";
+}
+
 /*
  * Makes the certificates of --auto-tls and --peer-auto-tls, unless parameters name other
  * certificates.
@@ -381,7 +390,8 @@ make_certificates(void)
 		peers->options.key_file = for_peers.key_file;
 		sides[TLS_TO_PEERS].options.cert_file = for_peers.cert_file;
 		sides[TLS_TO_PEERS].options.key_file = for_peers.key_file;
-		/* No CA has signed these certificates.  config_check() refuses flags that verify them. */
+		drop_verification(&peers->options);
+		drop_verification(&sides[TLS_TO_PEERS].options);
 		sides[TLS_TO_PEERS].options.skip_verify = true;
 	}
 	return true;

@@ -23,6 +23,7 @@ typedef enum Condition
 
 typedef enum ConditionEffect
 {
+	EFFECT_NOTICE,  /* not a Status error, which would halt a rolling restart */
 	EFFECT_WARNING, /* the member remains ready */
 	EFFECT_UNREADY, /* /readyz and /health fail */
 	EFFECT_CORRUPT  /* they fail too, and the member does not lead while another one can */
@@ -80,6 +81,7 @@ extern void condition_report_for_postmaster(Shm *shm, Condition condition, uint6
 extern void conditions_read(const Shm *shm, uint64_t now_ns, Conditions *conditions);
 /* Returns the text of a raised condition with this effect, or NULL if there is none. */
 extern const char *conditions_find(const Shm *shm, uint64_t now_ns, ConditionEffect effect);
+extern ConditionEffect condition_effect(Condition condition);
 extern const char *condition_name(Condition condition);
 extern void condition_describe(Condition condition, uint64_t detail,
 							   char text[CONDITION_TEXT_BYTES]);

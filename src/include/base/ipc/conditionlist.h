@@ -56,4 +56,5 @@ RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has
 RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive or member/snap/db: see the server log; clients are unaffected, and rusd retries")
 RUSD_CONDITION(ARCHIVE_BEHIND, "archive-behind", WARNING, NONE, "the archive is behind, so recent writes cannot be restored from it; clients are unaffected: check the destination and the server log")
 RUSD_CONDITION(TLS_RELOAD_FAILED, "tls-reload-failed", WARNING, NONE, "could not reload TLS files, so the previous ones remain in use: see the server log")
+RUSD_CONDITION(SECURITY_SETTING_IGNORED, "security-setting-ignored", NOTICE, NONE, "a security setting has no effect: see the server log; this member may be less protected than intended")
 RUSD_CONDITION(HELPER_FAILING, "helper-failing", WARNING, PROCESS, "a helper process keeps dying or cannot be started: see the server log")

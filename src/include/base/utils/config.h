@@ -67,11 +67,10 @@ extern uint32_t config_message_max(void);
  */
 extern int config_parse(int argc, char **argv);
 
-/*
- * Returns false, and logs why, if a security setting could have no effect, as --client-cert-auth
- * without an https URL.  Only for the server: offline commands do not listen.
- */
-must_check extern bool config_protection_applies(void);
+/* Does any security setting have no effect, as --client-cert-auth without an https URL? */
+extern bool config_ignores_protection(void);
+/* Reports such a setting after config_announce().  Returns false if the member must not start. */
+must_check extern bool config_report_ignored(const char *reason);
 
 /*
  * Returns where a password begins in an argument or variable of the program, or NULL.  `before` is the

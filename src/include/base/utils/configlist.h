@@ -25,7 +25,7 @@
  * reload	FIXED, or RELOAD: SIGHUP takes it from the file of --config-reload
  * note		what rusd does instead, or what restricts the parameter
  * own		true: only rusd has the parameters of this section, so they have no ETCD_ variables
- * guards	true: these parameters decide who has access.  An unknown name that resembles one of them stops the start.
+ * guards	true: these parameters decide who has access.  An unknown name that resembles one of them is reported [utils-7].
  * today	the flag and value that replace the old name.  The old value takes the place of "*".  If there is no "*", the
  *			replacement counts only if the old value is true.  "": nothing replaces the old name
  * idle		for an old name that nothing replaces: the values that are accepted without effect, or "*" for all.  Any other
@@ -146,6 +146,7 @@ RUSD_PARAM_INT(self_signed_cert_validity, "self-signed-cert-validity", UINT, 1, 
 RUSD_PARAM_TEXT(cipher_suites, "cipher-suites", STRINGS, "", "", HONOURED, FIXED, "TLS 1.2 cipher suites, by IANA name; empty: those with forward secrecy and AEAD.", "")
 RUSD_PARAM_TEXT(cors, "cors", ORIGINS, "*", "", HONOURED, FIXED, "Allowed CORS origins; empty or *: all.", "")
 RUSD_PARAM_TEXT(host_whitelist, "host-whitelist", STRINGS, "*", "", HONOURED, FIXED, "Host headers accepted without TLS; empty or *: all.", "")
+RUSD_PARAM_BOOL(strict_security, "strict-security", false, HONOURED, FIXED, "Refuse to start if a security setting would be ignored, instead of reporting it. Not in etcd.", "")
 RUSD_PARAM_TEXT(tls_min_version, "tls-min-version", WORD, "TLS1.2", "TLS1.2|TLS1.3", HONOURED, FIXED, "Minimum TLS version.", "")
 RUSD_PARAM_TEXT(tls_max_version, "tls-max-version", WORD, "", "|TLS1.2|TLS1.3", HONOURED, FIXED, "Maximum TLS version; empty: no limit.", "")
 

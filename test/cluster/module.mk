@@ -6,7 +6,7 @@ inject-build: $(if $(INJECT),$(BUILD)/rusd $(BUILD)/rusdctl)
 .PHONY: inject-build
 
 # The server, with forbidden actions attempted each time that a process enters its sandbox.
-$(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(BUILD)/src/backend/main/main.o $(BUILD)/librusd.a $(LINKING)
+$(BUILD)/rusd_probe: $(BUILD)/test/cluster/sandbox_probe.o $(filter $(BUILD)/src/backend/main/%,$(SERVER_OBJS)) $(BUILD)/librusd.a $(LINKING)
 	$(call link_program,-Xlinker --wrap=confine $(SERVER_LIBS))
 
 $(BUILD)/test/cluster/tls_pem: $(BUILD)/test/cluster/tls_pem.o $(BUILD)/librusd.a $(LINKING)

@@ -70,3 +70,10 @@ def test_notices(top: Path) -> None:
         check("NEEDED" not in output("readelf", "--dynamic", top / "bin" / name), name + " is not static")
         last = output(top / "bin" / name, "--version").splitlines()[-1]
         check(last == "OpenSSL: " + versions["openssl"].split("-")[0], "%s --version ends with %s" % (name, last))
+
+
+def test_version_names_libraries(top: Path) -> None:
+    """libgcc has no version at run time."""
+    printed = dict(line.lower().split(": ", 1) for line in output(top / "bin/rusd", "--version").splitlines())
+    for name, version in map(str.split, (top / "share/doc/rusd/licenses/VERSIONS").read_text().splitlines()):
+        check(name.startswith("gcc-") or printed.get(name, "nothing") in version, "%s %s: --version has %s" % (name, version, printed))

@@ -15,6 +15,8 @@
 #include "base/utils/config.h"
 #include "base/utils/crash.h"
 #include "base/utils/log.h"
+#include "base/utils/version.h"
+#include "libraries.h"
 #include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
 
@@ -30,6 +32,7 @@ main(int argc, char **argv)
 	crash_handlers_install("rusd");
 	/* Must come before anything keeps a pointer into argv, which process titles overwrite. */
 	process_title_init(argc, argv);
+	config_libraries_hook = libraries_print_versions;
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;

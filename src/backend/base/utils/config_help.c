@@ -8,13 +8,15 @@
  */
 #include "rusd.h"
 
-#include <openssl/crypto.h>
 #include <sys/utsname.h>
 
+#include "base/utils/version.h"
 #include "config_int.h"
 #include "gitsha.h"
 
 #define DEFAULT_SIZE 128
+
+void (*config_libraries_hook)(void);
 
 void
 config_print_usage(FILE *to)
@@ -110,7 +112,8 @@ config_print_version(void)
 #endif
 		   __VERSION__);
 	printf("OS/Arch: %s/%s\n", machine.sysname, machine.machine);
-	printf("OpenSSL: %s\n", OpenSSL_version(OPENSSL_VERSION_STRING));
+	if (config_libraries_hook != NULL)
+		config_libraries_hook();
 	(void) fflush(stdout);
 }
 

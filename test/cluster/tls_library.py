@@ -101,3 +101,23 @@ def test_post_quantum(program: str, ca: Authority) -> None:
             group = subprocess.check_output(["go", "run", Path(__file__).with_name("tls_group.go"), node.endpoint], text=True,
                                             env=dict(os.environ, SSL_CERT_FILE=ca.cert, CGO_ENABLED="0"))
             check(group == "X25519MLKEM768\n", "%s: Go negotiates %s" % (mode, group))
+
+
+@pytest.mark.parametrize("algorithm", ["ML-DSA-44", "ML-DSA-65", "ML-DSA-87"])
+def test_ml_dsa(program: str, ctl: str, directory: str, algorithm: str) -> None:
+    """The CA, the server and the client have such keys.  Python's OpenSSL may be too old, so rusdctl is the client."""
+    if min(version_of("OpenSSL: ", program, "--version"), version_of("OpenSSL ", "openssl", "version")) < (3, 5):
+        pytest.skip("needs OpenSSL 3.5")
+    ca, stranger = (Authority(directory, name, (algorithm,)) for name in ("ca", "stranger"))
+    cert, key = ca.issue("server", ip="127.0.0.1")
+
+    def put(identity: tuple[str, str], *options: str) -> bool:
+        return subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--cacert", ca.cert, "--cert", identity[0], "--key", identity[1], *options,
+                               "put", "key", "value"]).returncode == 0
+
+    for mode in MODES:
+        with Node(program, ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", ca.cert, "--client-cert-auth", *mode], tls=Tls(), start=False) as node:
+            node.launch()
+            node.tells("ready to serve client requests", "it does not start")
+            check(put(ca.issue("client"), "--dial-timeout=%ds" % PATIENCE, "--command-timeout=%ds" % PATIENCE), "%s: the client is rejected" % mode)
+            check(not put(stranger.issue("client"), "--command-timeout=1s"), "%s: another CA is accepted" % mode)

@@ -394,7 +394,7 @@ match_pair(const TlsOptions *options, const TlsContext *context, char *message, 
 	return RUSD_INVALID;
 }
 
-/* Go clients cannot complete a handshake with other keys. */
+/* Go clients cannot complete a handshake with other keys.  ML-DSA keys load from OpenSSL 3.5 on. */
 static bool
 is_supported_key(const EVP_PKEY *key)
 {
@@ -405,7 +405,8 @@ is_supported_key(const EVP_PKEY *key)
 	if (EVP_PKEY_is_a(key, "EC") && EVP_PKEY_get_group_name(key, curve, sizeof(curve), NULL) == 1)
 		return strcmp(curve, SN_X9_62_prime256v1) == 0 || strcmp(curve, SN_secp384r1) == 0 ||
 			   strcmp(curve, SN_secp521r1) == 0;
-	return EVP_PKEY_is_a(key, "ED25519");
+	return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ML-DSA-44") ||
+		   EVP_PKEY_is_a(key, "ML-DSA-65") || EVP_PKEY_is_a(key, "ML-DSA-87");
 }
 
 /*
@@ -486,7 +487,7 @@ tls_load_identity(const TlsOptions *options, TlsContext *context, char *message,
 	{
 		snprintf(message, size,
 				 "%s: unsupported key type: it must be RSA of at least 1024 bits, ECDSA on P-256, "
-				 "P-384 or P-521, or Ed25519",
+				 "P-384 or P-521, Ed25519, or ML-DSA",
 				 options->key_file);
 		return RUSD_INVALID;
 	}

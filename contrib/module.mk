@@ -10,7 +10,9 @@ deb:
 	contrib/debian/build $(DEB_HOST)
 
 RUSD_VERSION = $(shell sed -n 's/^.define RUSD_VERSION_STRING "\(.*\)"/\1/p' src/include/c.h)
-TARBALL_NAME = rusd-$(RUSD_VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine)))
+# REBUILD=N numbers builds of one version with newer libraries.  dpkg and rpm sort them before the next version.
+PACKAGE_VERSION = $(RUSD_VERSION)$(REBUILD:%=+rebuild%)
+TARBALL_NAME = rusd-$(PACKAGE_VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine)))
 TARBALL_TREE = $(BUILD)/tarball/$(TARBALL_NAME)
 STRIP ?= strip
 TARBALL_TIME = $(or $(SOURCE_DATE_EPOCH),$(shell git log -1 --no-show-signature --format=%ct 2>/dev/null || date +%s))
@@ -32,17 +34,17 @@ tarball: $(BUILD)/static.tar
 
 # kubeadm names the image REPOSITORY/etcd, and reads its tag as etcd's semantic version.
 ETCD_API_VERSION = $(shell sed -n 's/^.define ETCD_VERSION_STRING "\(.*\)"/\1/p' src/include/rusd.h)
-IMAGE_TAG = $(ETCD_API_VERSION)-rusd.$(RUSD_VERSION)
+IMAGE_TAG = $(ETCD_API_VERSION)-rusd.$(RUSD_VERSION)$(REBUILD:%=.%)
 IMAGE ?= localhost/rusd/etcd
 ENGINE ?= $(if $(shell command -v podman),podman,docker)
 
-# podman's default image format has no health checks.
+# podman's default image format has no health checks.  A cached layer would keep the old libraries in a rebuild.
 image: export BUILDAH_FORMAT = docker
 image:
-	$(ENGINE) build -f contrib/container/Containerfile --target drop-in -t $(IMAGE):$(IMAGE_TAG) .
-	$(ENGINE) build -f contrib/container/Containerfile --target debian -t $(IMAGE):$(IMAGE_TAG)-debian .
+	$(ENGINE) build $(if $(REBUILD),--pull --no-cache) -f contrib/container/Containerfile --target drop-in -t $(IMAGE):$(IMAGE_TAG) .
+	$(ENGINE) build $(if $(REBUILD),--pull --no-cache) -f contrib/container/Containerfile --target debian -t $(IMAGE):$(IMAGE_TAG)-debian .
 
 release:
-	@CFLAGS='$(CFLAGS)' contrib/release/make-release $(RUSD_VERSION) $(IMAGE):$(IMAGE_TAG)
+	@CFLAGS='$(CFLAGS)' contrib/release/make-release '$(PACKAGE_VERSION)' '$(IMAGE):$(IMAGE_TAG)' $(ARCHITECTURES)
 
 .PHONY: release deb tarball image

@@ -1,5 +1,7 @@
 """Writes a multi-platform image as an archive in the OCI image layout, without a container engine.
 
+The archive also has the manifest.json of "docker save", because Docker's classic image store reads nothing else.
+
 contrib/release/oci.py
 """
 from __future__ import annotations
@@ -44,13 +46,17 @@ def digest(data: bytes) -> str:
     return "sha256:" + hashlib.sha256(data).hexdigest()
 
 
-def encode(document: dict[str, Any]) -> bytes:
+def encode(document: object) -> bytes:
     return json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
+
+
+def blob_path(blob_digest: str) -> str:
+    return "blobs/" + blob_digest.replace(":", "/")
 
 
 def add_blob(layout: Path, kind: str, data: bytes) -> dict[str, Any]:
     """Returns its descriptor."""
-    path = layout / "blobs" / digest(data).replace(":", "/")
+    path = layout / blob_path(digest(data))
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(data)
     return {"mediaType": MEDIA_TYPE + kind, "digest": digest(data), "size": len(data)}
@@ -71,6 +77,17 @@ def add_image(layout: Path, architecture: str, root: Path, config: dict[str, Any
     return {**add_blob(layout, "manifest.v1+json", manifest), "platform": platform}
 
 
+def docker_manifest(layout: Path, name: str, images: list[dict[str, Any]]) -> bytes:
+    """In this format a tag has one platform.  Each image gets TAG-ARCHITECTURE, and the first also TAG."""
+    entries: list[dict[str, Any]] = []
+    for image in images:
+        manifest = json.loads((layout / blob_path(image["digest"])).read_bytes())
+        entries.append({"Config": blob_path(manifest["config"]["digest"]), "Layers": [blob_path(layer["digest"]) for layer in manifest["layers"]],
+                        "RepoTags": ["%s-%s" % (name, image["platform"]["architecture"])]})
+    entries[0]["RepoTags"].append(name)
+    return encode(entries)
+
+
 def image_archive(name: str, roots: dict[str, Path], config: dict[str, Any], annotations: dict[str, str], epoch: int) -> bytes:
     """name is REPOSITORY:TAG, and roots has a root file system for each architecture."""
     with tempfile.TemporaryDirectory() as directory:
@@ -80,5 +97,6 @@ def image_archive(name: str, roots: dict[str, Path], config: dict[str, Any], ann
         # skopeo selects by the first annotation.  podman and containerd name the loaded image by the second.
         index["annotations"] = {"org.opencontainers.image.ref.name": name.rpartition(":")[2], "io.containerd.image.name": name}
         (layout / "index.json").write_bytes(document("index.v1+json", manifests=[index]))
+        (layout / "manifest.json").write_bytes(docker_manifest(layout, name, images))
         (layout / "oci-layout").write_bytes(encode({"imageLayoutVersion": "1.0.0"}))
         return tarpack.pack(layout, epoch)

@@ -16,6 +16,16 @@ from typing import Any
 DOCUMENT = "SPDXRef-DOCUMENT"
 
 
+def purl_references(purl: str) -> list[dict[str, str]]:
+    return [{"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl", "referenceLocator": purl}]
+
+
+def debian_versions(document: dict[str, Any]) -> dict[tuple[str, str], str]:
+    """The version of each Debian package in an SBOM, by name and architecture."""
+    return {(package["name"], found[1]): package["versionInfo"] for package in document["packages"] for reference in package.get("externalRefs", [])
+            if (found := re.match(r"pkg:deb/.*\?arch=(\w+)", reference["referenceLocator"]))}
+
+
 class Sbom:
     """The add methods return the new element's ID.  No licence is asserted: the notices in the release files have the terms."""
 
@@ -23,6 +33,8 @@ class Sbom:
         self.version, self.epoch, self.debian_release = version, epoch, debian_release
         self.packages: dict[str, dict[str, Any]] = {}
         self.relationships: list[dict[str, str]] = []
+        # Trivy selects Debian's advisories by this element, which it recognizes by its ID.
+        self.debian = self.add("OperatingSystem-debian", "debian", debian_release, primaryPackagePurpose="OPERATING_SYSTEM")
 
     def add(self, key: str, name: str, version: str, **fields: Any) -> str:
         identifier = "SPDXRef-" + re.sub(r"[^A-Za-z0-9.]", "-", key)
@@ -34,11 +46,24 @@ class Sbom:
         return self.add("rusd-" + architecture, "rusd", self.version, primaryPackagePurpose="APPLICATION",
                         summary="The static programs for " + architecture, sourceInfo=origin)
 
-    def add_debian_source(self, name: str, version: str) -> str:
-        """Debian's security tracker and snapshot.debian.org are both indexed by source package."""
-        purl = "pkg:deb/debian/%s@%s?arch=source&distro=debian-%s" % (name, urllib.parse.quote(version), self.debian_release)
-        return self.add("debian-%s-%s" % (name, version), name, version, supplier="Organization: Debian",
-                        externalRefs=[{"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl", "referenceLocator": purl}])
+    def add_debian_package(self, architecture: str, name: str, version: str, source: str, source_version: str) -> str:
+        """Advisories name the source package.  Syft and Grype read it from the qualifier "upstream", and Trivy from sourceInfo."""
+        qualifiers = urllib.parse.urlencode({"arch": architecture, "distro": "debian-" + self.debian_release, "upstream": source + "@" + source_version})
+        identifier = self.add("Package-%s-%s-%s" % (name, version, architecture), name, version, supplier="Organization: Debian",
+                              primaryPackagePurpose="LIBRARY", sourceInfo="built package from: %s %s" % (source, source_version),
+                              externalRefs=purl_references("pkg:deb/debian/%s@%s?%s" % (name, urllib.parse.quote(version), qualifiers)))
+        self.relate(self.debian, "CONTAINS", identifier)
+        return identifier
+
+    def add_build_tool(self, name: str, version: str) -> str:
+        """It has no package URL, because scanners would report its vulnerabilities as the release's."""
+        return self.add("tool-%s-%s" % (name, version), name, version, supplier="Organization: Debian")
+
+    def add_rclone(self, image: str) -> str:
+        """Advisories name its Go module."""
+        version = image.partition("@")[0].rpartition(":")[2]
+        return self.add("Package-rclone", "github.com/rclone/rclone", "v" + version, summary="The program in the chart's image " + image,
+                        externalRefs=purl_references("pkg:golang/github.com/rclone/rclone@v" + version))
 
     def add_release_file(self, path: Path, contents: list[str]) -> str:
         identifier = self.add("file-" + path.name, path.name, self.version, packageFileName=path.name,
@@ -49,7 +74,9 @@ class Sbom:
         return identifier
 
     def relate(self, element: str, kind: str, other: str) -> None:
-        self.relationships.append({"spdxElementId": element, "relationshipType": kind, "relatedSpdxElement": other})
+        relationship = {"spdxElementId": element, "relationshipType": kind, "relatedSpdxElement": other}
+        if relationship not in self.relationships:
+            self.relationships.append(relationship)
 
     def text(self) -> str:
         body = {"packages": list(self.packages.values()), "relationships": self.relationships}

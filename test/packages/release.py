@@ -26,8 +26,9 @@ pytestmark = [pytest.mark.manual, pytest.mark.busy, pytest.mark.skipif(os.geteui
 
 RELEASE = Path(TOP, "dist/release")
 CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
+ARCHITECTURES = os.environ.get("ARCHITECTURES", "").split() or list(CPUS)
 NOBODY = 65534
-each_architecture = pytest.mark.parametrize("arch", CPUS)
+each_architecture = pytest.mark.parametrize("arch", ARCHITECTURES)
 
 
 def run(*argv, **options):
@@ -87,10 +88,23 @@ def test_checksums():
 def test_sbom(arch):
     """The versions are those of the libraries in the programs, and not those of the build machine."""
     packages = {each["SPDXID"]: each for each in sbom()["packages"]}
-    linked = {packages[link["relatedSpdxElement"]]["name"]: packages[link["relatedSpdxElement"]]["versionInfo"] for link in sbom()["relationships"]
-              if (link["spdxElementId"], link["relationshipType"]) == ("SPDXRef-rusd-" + arch, "STATIC_LINK")}
+    linked = dict(packages[link["relatedSpdxElement"]]["sourceInfo"].split()[-2:] for link in sbom()["relationships"]
+                  if (link["spdxElementId"], link["relationshipType"]) == ("SPDXRef-rusd-" + arch, "STATIC_LINK"))
     check({"c-ares", "glibc", "jansson", "libseccomp", "libxcrypt", "libyaml", "libzstd", "nghttp2", "openssl", "protobuf-c", "zlib"} <= set(linked), str(linked))
     check(("OpenSSL %s " % linked["openssl"].split("-")[0]).encode() in from_tarball(arch, "bin/rusd"), "rusd has another OpenSSL than " + linked["openssl"])
+    check(linked["openssl"].startswith("3.5."), "OpenSSL is not Debian 13's")
+    purls = " ".join(reference["referenceLocator"] for each in packages.values() for reference in each.get("externalRefs", []))
+    check(re.search(r"pkg:deb/debian/libssl-dev@\S+\?arch=%s&distro=debian-13&upstream=openssl%%40" % arch, purls), purls)
+    check("pkg:golang/github.com/rclone/rclone@v1." in purls, purls)
+
+
+@each_architecture
+def test_versions(arch):
+    """All formats have the same one, also in a rebuild, and the server needs the client of that version."""
+    version = sbom()["name"].removeprefix("rusd-")
+    check(all(version in name for name in os.listdir(RELEASE) if name != "SHA256SUMS"), "a file has another version")
+    check(image_name().endswith("-rusd." + version.replace("+rebuild", ".")), image_name())
+    check("rusd-client (= %s)" % version in run("dpkg-deb", "--field", released("rusd_*_%s.deb" % arch), "Depends"), "any client is accepted")
 
 
 # ---- tarball and packages, under systemd ----
@@ -319,7 +333,8 @@ def test_reproducible(directory):
     run("chown", "-R", "%d:%d" % (NOBODY, NOBODY), home)
 
     locale = [name for name in run("locale", "-a").split() if name not in ("C", "POSIX")][-1]
-    run("make", "release", "IMAGE=" + image_name().rpartition(":")[0], cwd=clone, user=NOBODY, group=NOBODY, extra_groups=[], umask=0o077,
+    run("make", "release", "IMAGE=" + image_name().rpartition(":")[0], "REBUILD=" + sbom()["name"].partition("+rebuild")[2],
+        "ARCHITECTURES=" + " ".join(ARCHITECTURES), cwd=clone, user=NOBODY, group=NOBODY, extra_groups=[], umask=0o077,
         env={"PATH": "%s:/usr/bin:/bin" % programs, "HOME": str(home), "TZ": "FAR-14", "LC_ALL": locale, "CFLAGS": cflags,
              "RELEASE_LIBRARIES": str(home / "libraries"), "CCACHE_DIR": str(home / "ccache")})
     first, second = ({path.name: sha256(path) for path in each.iterdir()} for each in (RELEASE, clone / "dist/release"))

@@ -4,6 +4,7 @@ test/packages/release_steps.py
 """
 from __future__ import annotations
 
+import gzip
 import importlib
 import io
 import json
@@ -36,8 +37,9 @@ def test_obstacles(directory):
     programs.mkdir()
     (programs / "git").symlink_to(shutil.which("git") or missing("git"))
 
-    def attempt():
-        done = subprocess.run([sys.executable, "-B", tree / "contrib/release/make-release", "1.0.0", "name:tag"], env={"PATH": str(programs)}, capture_output=True, text=True)
+    def attempt(version="1.0.0", *architectures):
+        done = subprocess.run([sys.executable, "-B", tree / "contrib/release/make-release", version, "name:tag", *architectures],
+                              env={"PATH": str(programs)}, capture_output=True, text=True)
         check(done.returncode == 1 and not (tree / "build").exists() and "Traceback" not in done.stderr, done.stderr)
         return done.stderr
 
@@ -49,6 +51,37 @@ def test_obstacles(directory):
     printed = attempt()
     for text in ("uncommitted changes", "forgotten.c", "rpmbuild", "apt install", "cannot find helm"):
         check(text in printed, printed)
+    check("aarch64" in printed and "aarch64" not in attempt("1.0.0", "amd64"), "one architecture needs only its own compiler")
+    printed = attempt("1.0.0+rebuild01", "x86")
+    check("REBUILD must be" in printed and "x86 is not an architecture" in printed, printed)
+
+
+def test_new_libraries_need_new_version(monkeypatch, tmp_path):
+    monkeypatch.syspath_prepend(TOP + "/contrib/release")
+    script = {"__file__": str(tmp_path / "contrib/release/make-release"), "__name__": "make_release"}
+    exec(Path(TOP, "contrib/release/make-release").read_text(), script)
+    script["run"] = lambda *argv: "0"           # the commit and its time
+    first, rebuild = (script["Release"](version, "name:tag", ["amd64"]) for version in ("1.0.0", "1.0.0+rebuild1"))
+    root = script["SOURCES"] / first.sysroot("amd64")
+    for path in (script["OUTPUT"], script["SOURCES"], root):
+        path.mkdir(parents=True)
+    first.sbom.add_debian_package("amd64", "libssl-dev", "3.5.1-1", "openssl", "3.5.1-1")
+    (script["OUTPUT"] / "rusd-1.0.0.spdx.json").write_text(first.sbom.text())
+    (root / "files").write_text("./libssl.a libssl-dev 3.5.1-1 openssl 3.5.1-1\n")
+    first.check_version_is_new("amd64")
+    (root / "files").write_text("./libssl.a libssl-dev 3.5.1-2 openssl 3.5.1-2\n")
+    with pytest.raises(script["Failure"], match="libssl-dev: set a higher REBUILD"):
+        first.check_version_is_new("amd64")
+    rebuild.check_version_is_new("amd64")
+
+
+def test_every_compilation_has_cppflags(directory):
+    """They select the headers of the release's libraries."""
+    printed = subprocess.check_output(["make", "-n", "BUILD=" + directory, "CPPFLAGS=-DSYSROOT", "all"], cwd=TOP, env={"PATH": os.environ["PATH"]}, text=True)
+    commands = [line for line in printed.splitlines() if " -c -o " in line]
+    check(commands, printed)
+    for command in commands:
+        check("-DSYSROOT" in command, command)
 
 
 def test_image_settings(oci):
@@ -78,6 +111,20 @@ def test_image_is_reproducible(oci, directory):
         index = json.load(tar.extractfile("blobs/" + top["digest"].replace(":", "/")))
     check(top["annotations"]["org.opencontainers.image.ref.name"] == "tag", str(top))
     check([each["platform"]["architecture"] for each in index["manifests"]] == ["amd64", "arm64"], str(index))
+
+
+def test_image_suits_docker(oci, tmp_path):
+    """Follows manifest.json as docker load does with the classic image store."""
+    roots = {name: tmp_path / name for name in ("arm64", "amd64")}
+    for name, root in roots.items():
+        (root / name).mkdir(parents=True)
+    tags = {}
+    with tarfile.open(fileobj=io.BytesIO(oci.image_archive("name:1", roots, {}, {}, 1000))) as tar:
+        for entry in json.load(tar.extractfile("manifest.json")):
+            config = json.load(tar.extractfile(entry["Config"]))
+            check([oci.digest(gzip.decompress(tar.extractfile(path).read())) for path in entry["Layers"]] == config["rootfs"]["diff_ids"], str(entry))
+            tags[config["architecture"]] = entry["RepoTags"]
+    check(tags == {"amd64": ["name:1-amd64", "name:1"], "arm64": ["name:1-arm64"]}, str(tags))
 
 
 def test_image_has_no_local_ca(directory):

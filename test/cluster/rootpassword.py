@@ -187,6 +187,39 @@ def test_auto_enable(program: str) -> None:
         check_open_with_warning(node)
 
 
+def test_file_differs(program: str) -> None:
+    """A change on only one side is reported, also after a restart, and changes no password."""
+    def reports(expected: int) -> None:
+        wait_until(lambda: node.metrics().get('rusd_condition{condition="root-password-mismatch"}', 0) == expected, "the condition is %d" % expected)
+
+    def change(old: str, new: str) -> None:
+        with connect(node) as client:
+            client.log_in("root", old)
+            auth(client, "UserChangePassword", name="root", password=new)
+
+    with Node(program, FLAGS, start=False) as node:
+        node.flags += ["--auto-enable-auth", "--root-password-file=" + write_file(node, b"first\n")]
+        node.start()
+        check_closed(node)
+        write_file(node, b"hunter2\n")
+        reports(1)
+        node.tells("does not hold root's password", "there is no warning")
+        node.stop()
+        node.start()
+        reports(1)
+        check(node.healthy() and not accepts(node, "hunter2") and not node.logged("hunter2"), "the file has another effect")
+        change("first", "hunter2")
+        reports(0)
+        change("hunter2", "third")
+        reports(1)
+        write_file(node, b"third")
+        reports(0)
+        path = write_file(node, b"")
+        reports(1)
+        os.remove(path)
+        reports(0)
+
+
 def test_forced_and_joined(program: str) -> None:
     """Neither a member that joins an open cluster nor a forced one hides that its password is unused."""
     with Cluster(program, 2, flags=FLAGS) as cluster:

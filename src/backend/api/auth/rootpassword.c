@@ -114,9 +114,9 @@ read_password_file(PasswordText *text, const char *path)
 		close(file);
 }
 
-/* Returns why the text is no password, or NULL after it has stored the hash. */
+/* Returns why the text is no password, or NULL after it has terminated the password. */
 static const char *
-hash_text(PasswordText *text)
+parse_text(PasswordText *text)
 {
 	char *bytes = text->bytes;
 	size_t length = text->length;
@@ -133,9 +133,7 @@ hash_text(PasswordText *text)
 		return "the password has a NUL byte or a byte order mark: save it as plain UTF-8";
 	if (strpbrk(bytes, "\r\n") != NULL)
 		return "the password has more than one line";
-	return password_hash(bytes, password_cost(), NULL, root_hash) == RUSD_OK
-			   ? NULL
-			   : "could not hash the password";
+	return NULL;
 }
 
 bool
@@ -155,7 +153,10 @@ root_password_load(bool allows_empty_path)
 		text = (PasswordText){.source = "--auto-enable-auth",
 							  .error = "there is none: set --root-password-file"};
 	if (text.source != NULL && text.error == NULL)
-		text.error = hash_text(&text);
+		text.error = parse_text(&text);
+	if (text.source != NULL && text.error == NULL &&
+		password_hash(text.bytes, password_cost(), NULL, root_hash) != RUSD_OK)
+		text.error = "could not hash the password";
 	explicit_bzero(text.bytes, sizeof(text.bytes));
 	if (text.error != NULL)
 		log_error("cannot use the root password", LOG_TEXT("source", text.source),
@@ -167,4 +168,18 @@ const char *
 root_password_hash(void)
 {
 	return root_hash[0] != '\0' ? root_hash : NULL;
+}
+
+const char *
+root_password_compare_file(const char hash[PASSWORD_HASH_BYTES])
+{
+	PasswordText text = {.source = NULL};
+
+	read_password_file(&text, config.root_password_file);
+	if (text.error == NULL)
+		text.error = parse_text(&text);
+	if (text.error == NULL && password_check(text.bytes, password_cost(), hash) != RUSD_OK)
+		text.error = "the passwords differ";
+	explicit_bzero(text.bytes, sizeof(text.bytes));
+	return text.error;
 }

@@ -61,12 +61,12 @@ condition_clear(BackendArea *own, Condition condition)
 	return atomic_exchange(&own->conditions[condition].until_ns, 0) != 0;
 }
 
-/* Compare, archiver and reconciler have the slots that follow those of the backends. */
+/* Compare, archiver, reconciler and collector have the slots that follow those of the backends. */
 static uint32_t
 end_of_reporters(const ShmLayout *layout)
 {
 	return shm_end_of_backends(layout) + layout->compare_slots + layout->archiver_slots +
-		   layout->reconciler_slots;
+		   layout->reconciler_slots + layout->collector_slots;
 }
 
 void

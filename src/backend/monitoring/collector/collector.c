@@ -538,7 +538,7 @@ collect(Collector *collector)
 }
 
 does_not_return void
-collector_main(void)
+collector_main(void (*check)(void))
 {
 	static Collector collector;
 	bool is_woken = true;
@@ -561,6 +561,7 @@ collector_main(void)
 			procinfo_publish(my_shm, getppid());
 		}
 		collect(&collector);
+		check();
 		/* An idle node saves only at the end of each hour, to spare flash storage. */
 		if (clock_os.monotonic_ns(&clock_os) - collector.saved_ns >= SAVE_INTERVAL_NS &&
 			(figures_activity(collector.hour) != collector.saved_activity ||

@@ -17,4 +17,7 @@ must_check extern bool root_password_load(bool allows_empty_path);
 /* Returns the bcrypt hash, or NULL if no password is configured. */
 extern const char *root_password_hash(void);
 
+/* Raises or clears CONDITION_ROOT_PASSWORD_MISMATCH.  Called periodically; may run bcrypt. */
+extern void root_password_watch(void);
+
 #endif /* AUTH_ROOTPASSWORD_H */

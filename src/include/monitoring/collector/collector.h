@@ -7,6 +7,7 @@
 #ifndef COLLECTOR_COLLECTOR_H
 #define COLLECTOR_COLLECTOR_H
 
-does_not_return extern void collector_main(void);
+/* Calls `check` with each sample: a health check that needs higher modules. */
+does_not_return extern void collector_main(void (*check)(void));
 
 #endif /* COLLECTOR_COLLECTOR_H */

@@ -104,12 +104,14 @@ def test_post_quantum(program: str, ca: Authority) -> None:
 
 
 @pytest.mark.parametrize("algorithm", ["ML-DSA-44", "ML-DSA-65", "ML-DSA-87"])
-def test_ml_dsa(program: str, ctl: str, directory: str, algorithm: str) -> None:
+def test_ml_dsa(program: str, ctl: str, directory: str, algorithm: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The CA, the server and the client have such keys.  Python's OpenSSL may be too old, so rusdctl is the client."""
     if min(version_of("OpenSSL: ", program, "--version"), version_of("OpenSSL ", "openssl", "version")) < (3, 5):
         pytest.skip("needs OpenSSL 3.5")
     ca, stranger = (Authority(directory, name, (algorithm,)) for name in ("ca", "stranger"))
     cert, key = ca.issue("server", ip="127.0.0.1")
+    # The host's openssl.cnf may restrict the signature algorithms.
+    monkeypatch.setenv("OPENSSL_CONF", configured(ca, "")["OPENSSL_CONF"])
 
     def put(identity: tuple[str, str], *options: str) -> bool:
         return subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--cacert", ca.cert, "--cert", identity[0], "--key", identity[1], *options,

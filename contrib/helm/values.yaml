@@ -3,12 +3,17 @@
 
 # Number of members. Change it here, never with "kubectl scale".
 replicas: 3
+# Stop all members, and keep the member list and the volumes. A restore needs this.
+suspend: false
 
 image:
   # No image is published: build it with "make image", and push it to your registry.
   repository: localhost/rusd/etcd
   # Tag of the image. Default: the chart's appVersion.
   tag: ""
+  # The version of rusd in the image, as MAJOR.MINOR.PATCH, if the tag does not show it. The chart
+  # omits flags that this version rejects.
+  version: ""
   # When the kubelet pulls the image.
   pullPolicy: IfNotPresent
 # Secrets for pulling images, each as {name: NAME}.
@@ -42,7 +47,8 @@ extraArgs: []
 extraEnv: []
 # ConfigMaps and Secrets from which the server gets further environment variables.
 extraEnvFrom: []
-# Further mounts of the server's container.
+# Further mounts of the server's container. Those of secret, configMap and projected volumes also
+# apply wherever else rclone runs, such as in the backup and rehearsal Jobs.
 extraVolumeMounts: []
 # Further volumes of the members' pods.
 extraVolumes: []
@@ -116,6 +122,9 @@ service:
   clusterIP: ""
   # Annotations of the client Service.
   annotations: {}
+  # Name of the headless Service below which each member has its DNS name, instead of NAME-peers.
+  # Bitnami's is NAME-headless. Cannot be changed after installation.
+  headlessName: ""
 
 # Admits only members to the peer port. Outgoing connections are not restricted.
 networkPolicy:
@@ -224,14 +233,26 @@ s3:
   # One of rclone's S3 providers, such as AWS, Minio or Ceph.
   provider: Other
   # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become variables of
-  # rclone, so it can hold further RCLONE_ options.
+  # rclone, so it can hold further RCLONE_ options. Members read it only when they start.
   existingSecret: ""
+  # Secret whose key "credentials" is an AWS credentials file. Changes apply without a restart.
+  # Access keys in existingSecret take precedence.
+  credentialsSecret: ""
   # Instead of existingSecret, a service account with a workload identity, for the pods that use the
   # bucket.
   serviceAccountName: ""
   # Image of rclone. With archive.enabled, its program runs in rusd's container, so it must be
   # statically linked.
   image: docker.io/rclone/rclone:1.73.3
+  # Further environment variables wherever rclone runs, such as RCLONE_CA_CERT.
+  extraEnv: []
+  # Encryption of the archive and of snapshots. See doc/kubernetes.md#encrypting-backups.
+  encryption:
+    # Secret with "password", and optionally "salt", as "rclone obscure" prints them. rclone's crypt
+    # then encrypts all uploads. Setting or changing it requires a new s3.path.
+    existingSecret: ""
+    # ID or ARN of the KMS key with which the bucket encrypts new objects (SSE-KMS).
+    kmsKeyId: ""
 
 # Continuous archiving of the WAL and of full backups to the directory NAME.NAMESPACE in s3.path.
 # Releases with the same name and namespace in different Kubernetes clusters need different paths.
@@ -248,8 +269,8 @@ archive:
   backupKeep: 8
   # If all members are empty and the archive is not, restore its latest state. Otherwise they wait.
   autoRestore: true
-  # A CronJob that restores the archive, into ephemeral storage of about three times a snapshot.
-  # The alert RusdBackupUnproven expects it at least daily.
+  # A CronJob that restores the archive, into ephemeral storage of about three times a snapshot,
+  # and compares it with the cluster. The alert RusdBackupUnproven expects it at least daily.
   rehearsal:
     # Create the CronJob, if archive.enabled.
     enabled: true
@@ -257,6 +278,10 @@ archive:
     schedule: "17 3 * * *"
     # Time limit of one rehearsal.
     timeoutSeconds: 3000
+    # Run one Job that rehearses a restore to this time, or to "latest". No member restarts.
+    toTime: ""
+    # A revision for that Job, instead of toTime; 0: none.
+    toRevision: 0
 
 # Scheduled snapshots in etcd's format, named after the pod that made them. The pod needs ephemeral
 # storage for one, which can exceed the quota. Give each namespace its own s3.path.
@@ -272,6 +297,12 @@ backup:
   timeoutSeconds: 3000
 
 restore:
+  # Another release's archive on the same S3 service, as BUCKET/PREFIX/NAME.NAMESPACE. It is only
+  # read. If all members are empty, they restore their own archive, or this one if they have none,
+  # even without archive.autoRestore.
+  source: ""
+  # If the source is encrypted, a copy of its s3.encryption.existingSecret.
+  sourceEncryptionSecret: ""
   # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". A
   # target applies only once: see doc/automatic-restore.md#restoring-an-earlier-state.
   toTime: ""

@@ -18,6 +18,7 @@ import pytest
 import yaml
 from kube import extract_released_chart
 
+from certs import Authority
 from node import SLOW_DISK, TOP, check, missing
 
 pytestmark = [pytest.mark.quick, pytest.mark.plain]
@@ -31,6 +32,12 @@ EVERYTHING = ",".join((
     "networkPolicy.enabled=true", "serviceAccount.create=true", "commonLabels.owner=b", "commonAnnotations.note=c",
     "global.imageRegistry=mirror.example.com/all", "global.imagePullSecrets={pull}", "imagePullSecrets[0].name=own"))
 RECOVERY = "archive.enabled=true,s3.path=bucket,restore.toTime=2026-12-21T13:03:20Z,persistence.takeOverEtcd=true,tls.peer.certManager.enabled=true"
+BUCKET = ",".join((
+    "s3.path=bucket/kv", "s3.credentialsSecret=keys", "s3.encryption.existingSecret=crypt", "s3.encryption.kmsKeyId=key", "archive.enabled=true",
+    "s3.extraEnv[0].name=RCLONE_CA_CERT", "s3.extraEnv[0].value=/ca/ca.crt", "backup.enabled=true", "backup.maxAge=7d", "archive.rehearsal.toRevision=7",
+    "extraVolumes[0].name=ca", "extraVolumes[0].configMap.name=ca", "extraVolumeMounts[0].name=ca", "extraVolumeMounts[0].mountPath=/ca",
+    "extraVolumes[1].name=logs", "extraVolumes[1].persistentVolumeClaim.claimName=logs", "extraVolumeMounts[1].name=logs", "extraVolumeMounts[1].mountPath=/logs"))
+SOURCE = "restore.source=bucket/kv/live.shop,restore.toRevision=7,archive.autoRestore=false"
 DEFAULT = "replicas=3"
 OLD_IMAGE = "image.tag=3.7.1-rusd.0.15.0,tls.peer.existingSecret=peer"
 
@@ -159,7 +166,7 @@ def test_earlier_release(directory: str) -> None:
     earlier = extract_released_chart(directory)
     reused = str(shutil.copytree(CHART, Path(directory, "reused")))
     shutil.copy(earlier + "/values.yaml", reused)
-    for values in (DEFAULT, EVERYTHING, RECOVERY + ",archive.autoRestore=false,archive.rehearsal.enabled=false,archive.backupKeep=0"):
+    for values in (DEFAULT, EVERYTHING, BUCKET, SOURCE, RECOVERY + ",archive.autoRestore=false,archive.rehearsal.enabled=false,archive.backupKeep=0"):
         check(render(values, chart=reused) == render(values), "new values have their defaults with " + values)
     values = "tls.peer.existingSecret=peer,fullnameOverride=store,persistence.storageClass=fast,podLabels.team=a"
     old, new = render(values, chart=earlier), render(values + ",commonLabels.owner=b,commonAnnotations.note=c")
@@ -240,18 +247,99 @@ def test_quantities() -> None:
         check(server["resources"]["requests"]["memory"] == request and "--quota-backend-bytes=1610612736" in server["command"], str(server))
 
 
+def variables(container: dict[str, Any]) -> dict[str, Any]:
+    return {one["name"]: one.get("value") or one["valueFrom"] for one in container.get("env", [])}
+
+
+@pytest.mark.parametrize("image, is_old", [
+    ("0.15.0", True), ("v0.15.0-patched", True), ("3.7.1-rusd.0.15.0-debian", True), ("stable,image.version=0.15.0", True),
+    ("0.17.0", False), ("3.7.1-rusd.0.17.0.1", False), ("0.1.0", False), ("stable", False), ("0.15.0,image.version=0.17.0", False)])
+def test_pinned_image(image: str, is_old: bool) -> None:
+    objects = render("auth.existingSecret=root,image.tag=" + image)
+    flags = {word.partition("=")[0] for word in containers(next(pods(objects)))[0]["command"]}
+    newer = {"--members-file", "--shutdown-quorum-wait", "--auto-enable-auth", "--peer-secret-file"}
+    check(flags & newer == (set() if is_old else newer), str(flags))
+    check(("Job/kv-rusd-declare" in objects) == ("Secret/kv-rusd-peer-tls" in objects) == is_old, str(list(objects)))
+
+
+@pytest.mark.parametrize("value, headless", [("", "kv-rusd-peers"), ("kv-rusd-headless", "kv-rusd-headless")])
+def test_member_names(directory: str, value: str, headless: str) -> None:
+    """Python and curl match names by OpenSSL's rules."""
+    objects = render("tls.client.certManager.enabled=true,service.headlessName=" + value)
+    check(objects["StatefulSet/kv-rusd"]["spec"]["serviceName"] == headless and objects["Service/" + headless]["spec"]["clusterIP"] == "None", "no DNS names")
+    check("//kv-rusd-0.%s.default" % headless in objects["ConfigMap/kv-rusd"]["data"]["ETCD_INITIAL_CLUSTER"], "other peer URLs")
+    cert, _ = Authority(directory, "ca").issue("rusd", dns=",DNS:".join(objects["Certificate/kv-rusd-client-cert"]["spec"]["dnsNames"]))
+    last = json.loads(Path(CHART, "values.schema.json").read_text())["properties"]["replicas"]["maximum"] - 1
+    for host in ("kv-rusd", "kv-rusd-0." + headless, "kv-rusd-%d.%s" % (last, headless)):
+        for domain in ("", ".default", ".default.svc", ".default.svc.cluster.local"):
+            check("does match" in output("openssl", "x509", "-in", cert, "-noout", "-checkhost", host + domain), host + domain)
+
+
+def test_bucket_access() -> None:
+    """Every container that uses the bucket has the credentials, the CA and both kinds of encryption."""
+    users = [(pod, one) for pod in pods(render(BUCKET + ",replicas=1,restore.snapshot=old.db")) for one in containers(pod) if "RCLONE_CONFIG" in variables(one)]
+    check(sorted(one["name"] for _, one in users) == ["download", "expire", "rehearse", "rehearse", "rusd", "upload"], str(users))
+    for pod, container in users:
+        env, mounts = variables(container), {mount["mountPath"]: mount for mount in container["volumeMounts"]}
+        for name in ("AWS_SHARED_CREDENTIALS_FILE", "RCLONE_CA_CERT"):
+            mount = mounts[os.path.dirname(env[name])]
+            check("subPath" not in mount and [volume["name"] for volume in pod["spec"]["volumes"]].count(mount["name"]) == 1, "the kubelet updates " + name)
+        check(("/logs" in mounts) == (container["name"] == "rusd"), "only the server mounts a claim")
+        remote, = re.findall(r"[ =](archive|snapshots|:s3):", " ".join(container["command"]))
+        prefix = "RCLONE_CONFIG_%s_" % remote.upper()
+        check(env[prefix + "REMOTE"] == {"archive": ":s3:bucket/kv/kv-rusd.default", "snapshots": ":s3:bucket/kv"}[remote], str(env))
+        check((env[prefix + "TYPE"], env[prefix + "PASSWORD"]["secretKeyRef"]["name"], env["RCLONE_S3_SSE_KMS_KEY_ID"]) == ("crypt", "crypt", "key"), str(env))
+
+
+def test_restore_source() -> None:
+    pod, = pods(render(SOURCE))
+    _, server = containers(pod)
+    check(server["command"][-4:] == ["--rclone-program=/opt/rclone/rclone", "--restore-source=:s3:bucket/kv/live.shop", "--restore-from-archive", "--restore-to-revision=7"]
+          and "--archive-remote" not in str(server), str(server))
+    _, server = containers(next(pods(render("%s,%s,restore.sourceEncryptionSecret=theirs" % (SOURCE, BUCKET)))))
+    check({"--restore-source=source:", "--archive-remote=archive:"} <= set(server["command"]), str(server))
+    check([variables(server)["RCLONE_CONFIG_%s_PASSWORD" % name]["secretKeyRef"]["name"] for name in ("SOURCE", "ARCHIVE")] == ["theirs", "crypt"], str(server))
+
+
+def test_restore_steps() -> None:
+    running, names = render(ARCHIVE + DEFAULT), set()
+    check("RUSDCTL_ENDPOINTS" in variables(containers(list(pods(running))[-1])[-1]), "the daily rehearsal compares with the cluster")
+    for target, flags in (("toTime=latest", []), ("toTime=2026-12-21T13:03:20Z", ["--to-time=2026-12-21T13:03:20Z"]), ("toRevision=1000000000007", ["--to-revision=1000000000007"])):
+        objects = render(ARCHIVE + "archive.rehearsal." + target)
+        name, = (name for name in objects if objects[name] != running.get(name))
+        job = containers(objects[name]["spec"]["template"])[-1]
+        check([word for word in job["command"] if word.startswith("--to-")] == flags and "RUSDCTL_ENDPOINTS" not in variables(job), str(job))
+        names.add(name)
+    check(len(names) == 3, "each target has its own Job")
+    stopped = render(ARCHIVE + "suspend=true")
+    check(stopped["StatefulSet/kv-rusd"]["spec"]["replicas"] == 0 and stopped["ConfigMap/kv-rusd"] == running["ConfigMap/kv-rusd"], "no pods, but the same members")
+
+
+@pytest.mark.parametrize("values, message", [
+    ("quotaBytes=8", "means 8 bytes"), ("quotaBytes=10Gi", "does not fit"), ("persistence.size=1Gi", "does not fit"), ("persistence.size=64Mi", "less than 100M"),
+    ("jobResources.requests.memory=64", "means 64 bytes"), ("jobResources.limits.memory=48Mi", "less than 64Mi"), ("resources.limits.cpu=500", "cores"),
+    ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path")])
+def test_warning(values: str, message: str) -> None:
+    """Earlier charts accepted such values, and their pods may run."""
+    check(message in render(values)["ConfigMap/kv-rusd"]["metadata"]["annotations"]["rusd/warnings"], "no warning")
+    check("annotations" not in render(DEFAULT)["ConfigMap/kv-rusd"]["metadata"], "a warning for the defaults")
+
+
 ARCHIVE = "archive.enabled=true,s3.path=bucket,"
 
 
 @pytest.mark.parametrize("values, message", [
     ("replicas=0", "replicas"), ("replicaCount=3", "replicaCount"), ("auth.rootPassword=x", "rootPassword"), ("backup.maxAge=0d", "maxAge"),
-    ("quotaBytes=8", "means 8 bytes"), ("quotaBytes=8GB", "not a quantity"), ("quotaBytes=10Gi", "does not fit"), ("persistence.size=1Gi", "does not fit"),
+    ("quotaBytes=0", "means 0 bytes"), ("quotaBytes=8GB", "not a quantity"), ("service.headlessName=kv-rusd", "must differ"),
+    (ARCHIVE + "restore.source=bucket/kv-rusd.default/", "writes to"), ("restore.source=s3://bucket", "without a scheme"),
+    (SOURCE + ",persistence.takeOverEtcd=true", "conflicts"), ("restore.sourceEncryptionSecret=a", "requires restore.source"),
+    ("archive.rehearsal.toTime=latest", "require archive.enabled"), (ARCHIVE + "archive.rehearsal.toTime=noon", "with a zone"),
     ("persistence.size=10", "means 10 bytes"), ("persistence.size=1.2.3Gi", "not a quantity"),
-    ("resources.limits.memory=512m", "means 0.512 bytes"), ("jobResources.requests.memory=64", "means 64 bytes"), ("resources.requests.cpu=500M", "cores"),
+    ("resources.limits.memory=512m", "means 0.512 bytes"), ("resources.requests.cpu=500M", "cores"),
     ("resources.requests.memory=1Gi", "exceeds"), ("resources.limit.memory=1Gi", "limit"), ("resources.limits.mem=1Gi", "no such resource"),
     (ARCHIVE + "resources.limits.memory=128Mi", "at least 256M"), (ARCHIVE + "archive.timeout=5", "timeout"), (ARCHIVE + "archive.timeout=25h", "at most 24h"),
     ("backup.enabled=true", "s3.path is required"), ("archive.enabled=true", "s3.path is required"), ("s3.path=s3://bucket", "without a scheme"),
-    ("s3.path=remote:bucket", "BUCKET/PREFIX"), ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path"),
+    ("s3.path=remote:bucket", "BUCKET/PREFIX"), (ARCHIVE + "s3.path=bucket/../other", "plain path"), (ARCHIVE + "s3.path=bucket/$(POD)", "plain path"),
     ("s3.endpoint=s3://bucket", "endpoint"), ("backup.schedule=hourly", "schedule"),
     ("s3.path=bucket,restore.snapshot=old.db", "requires replicas=1"), ("restore.toRevision=7", "require archive.enabled"),
     (ARCHIVE + "restore.toTime=2026-12-21T13:03:20", "with a zone"), (RECOVERY + ",restore.toRevision=7", "set either"),
@@ -259,7 +347,7 @@ ARCHIVE = "archive.enabled=true,s3.path=bucket,"
     (",".join("tls.%s.certManager.%s" % (side, value) for side in ("peer", "client") for value in ("enabled=true", "issuerRef.name=ca")), "different issuers"),
     ("fullnameOverride=a--", "not a valid name"), ("auth.existingSecret=My_Secret", "existingSecret"), ("commonLabels.owner=a b", "owner"),
     ("image.repository=example.com/etcd:1", "without a scheme or tag"), ("global.imageRegistry=https://example.com", "without a scheme or tag"),
-    ("image.tag=3.7.1-rusd.0.15.0", "too old"), ("service.clusterIP=None,service.type=NodePort", "requires service.type"),
+    (ARCHIVE + OLD_IMAGE, "too old"), ("service.clusterIP=None,service.type=NodePort", "requires service.type"),
     ("extraArgs={--data-dir=/tmp}", "not on the volume"), ("extraArgs={--name=a}", "conflicts"), ("extraEnv[0].name=A,extraEnv[0].value=1", "value"),
     ("extraVolumes[0].name=data", "is taken"), ("extraContainers[0].name=rusd", "is taken"),
     ("extraVolumeMounts[0].name=none,extraVolumeMounts[0].mountPath=/a", "no volume"),

@@ -143,6 +143,9 @@ class Namespace:
     def secret(self, name: str, data: dict[str, str]) -> None:
         self.create({"kind": "Secret", "metadata": {"name": name}, "stringData": data})
 
+    def change_secret(self, name: str, data: dict[str, str]) -> None:
+        self.kubectl("patch", "secret", name, "-p", json.dumps({"stringData": data}))
+
     def service(self, name: str, **spec: Any) -> None:
         """A headless Service for the pods that pod() has created with this app."""
         self.create({"kind": "Service", "metadata": {"name": name}, "spec": {"clusterIP": "None", "selector": {"app": name}, **spec}})
@@ -176,7 +179,7 @@ def is_ready(pod: dict[str, Any]) -> bool:
 
 
 class Release:
-    """The chart as release "rusd", with this full name."""
+    """The chart as a release with this full name."""
 
     def __init__(self, space: Namespace, name: str = "rusd") -> None:
         self.space, self.name = space, name
@@ -191,32 +194,35 @@ class Release:
         check(done.returncode == 0, "helm %s: %s" % (" ".join(words), done.stderr))
 
     def install(self, *values: str, chart: str = CHART) -> None:
-        self.succeeds("install", "rusd", chart, "--set=" + ",".join((*NODE_VALUES, *values)))
+        self.succeeds("install", self.name, chart, "--set=" + ",".join((*NODE_VALUES, *values)))
 
     def apply(self, *values: str) -> None:
         """As a GitOps tool does it: the rendering sees no cluster."""
-        printed = script("in", "env", "KUBECONFIG=/dev/null", "helm", "-n", self.space.name, "template", "rusd", CHART, "--set=" + ",".join((*NODE_VALUES, *values)))
+        printed = script("in", "env", "KUBECONFIG=/dev/null", "helm", "-n", self.space.name, "template", self.name, CHART, "--set=" + ",".join((*NODE_VALUES, *values)))
         script("in", "kubectl", "apply", "-f", "-", stdin=printed)
 
     def resize(self, count: int, *values: str) -> None:
-        """A changed annotation makes the kubelet update the mounted list now, instead of within 90 s."""
         self.upgrade("replicas=%d" % count, *values)
+        self.refresh_mounts()
+
+    def refresh_mounts(self) -> None:
+        """A changed annotation makes the kubelet update mounted ConfigMaps and Secrets now, instead of within 90 s."""
         # This fails for a pod that has just gone.
-        attempt("in", "kubectl", "-n", self.space.name, "annotate", "--overwrite", "pod", "--all", "resized=%f" % time.time())
+        attempt("in", "kubectl", "-n", self.space.name, "annotate", "--overwrite", "pod", "--all", "refreshed=%f" % time.time())
 
     def uninstall(self) -> None:
-        self.succeeds("uninstall", "rusd")
+        self.succeeds("uninstall", self.name)
         until(lambda: not self.pods(), "the pods are gone")
 
     def upgrade(self, *values: str) -> None:
-        self.succeeds("upgrade", "rusd", CHART, "--reuse-values", "--set=" + ",".join(values))
+        self.succeeds("upgrade", self.name, CHART, "--reuse-values", "--set=" + ",".join(values))
 
     def refuses(self, reason: str, *words: str) -> None:
         done = self.helm(*words)
         check(done.returncode != 0 and reason in done.stderr, "helm %s is refused: %s" % (" ".join(words), done.stderr))
 
     def pods(self) -> dict[str, Any]:
-        return self.space.get("pods", "-l", "app.kubernetes.io/component=member")
+        return self.space.get("pods", "-l", "app.kubernetes.io/component=member,app.kubernetes.io/instance=" + self.name)
 
     def ctl(self, number: int) -> Callable[..., str]:
         return self.space.ctl("%s-%d" % (self.name, number))
@@ -235,6 +241,11 @@ class Release:
         members = until(lambda: (now := self.members()).keys() == names and now, "the pods are the members")
         check(not any(member.get("isLearner") for member in members.values()), "the members are voters: %s" % members)
 
+    def reports(self, condition: str) -> bool:
+        """Whether any member has the condition."""
+        metrics = script("in", "curl", "-sS", *("http://%s.%s:2381/metrics" % (pod, self.domain) for pod in self.pods()))
+        return 'rusd_condition{condition="%s"} 1' % condition in metrics
+
     def writer(self, count: int, *options: str) -> Writer:
         return Writer(["%s-%d.%s:2379" % (self.name, number, self.domain) for number in range(count)], *options)
 
@@ -243,13 +254,13 @@ class Release:
             for writer in writers:
                 writer.verify(self.ctl(number))
 
-    def lose_volumes(self, *numbers: int) -> float:
+    def lose_volumes(self, *numbers: int, grace_period: int = 1) -> float:
         """Returns once new pods exist, with the time at which the old ones were gone."""
         old = self.pods()
         names = ["rusd-%d" % number for number in numbers]
         self.space.kubectl("delete", "--wait=false", *("pvc/data-" + name for name in names))
-        # With more time, members would wait until their data has been replicated again.
-        self.space.kubectl("delete", "--wait=false", "--grace-period=1", *("pod/" + name for name in names))
+        # With more time, members would wait until their data has been replicated again.  -1 is the default.
+        self.space.kubectl("delete", "--wait=false", "--grace-period=%d" % grace_period, *("pod/" + name for name in names))
 
         def replaced() -> bool:
             now = self.pods()

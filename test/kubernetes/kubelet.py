@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.manual, pytest.mark.busy, pytest.mark.xdist_group("kub
 CASES = {"scale": releases.scale, "gitops": releases.gitops, "wrong-image": releases.wrong_image, "one-lost": releases.one_volume_lost,
          "restarts": releases.rolling_restarts, "two-lost": releases.two_volumes_lost, "full": releases.full_store, "reinstall": releases.reinstall,
          "backup": backups.backup_and_restore, "all-lost": backups.all_volumes_lost, "point-in-time": backups.point_in_time,
-         "compose": images.compose, "image": images.containerfile}
+         "secured": backups.secured_bucket, "clone": backups.clone, "compose": images.compose, "image": images.containerfile}
 ETCD = os.environ.get("ETCD") or "etcd"
 
 

@@ -9,10 +9,11 @@ import shutil
 import tempfile
 
 import pytest
-from kube import LIMIT, RELEASED, ROOT, TOP, Namespace, Release, Writer, check, extract_released_chart, measured, script, until
+from kube import LIMIT, RELEASED, ROOT, TOP, Namespace, Release, check, extract_released_chart, measured, script, until
 from releases import PASSWORD, check_closed
 
 RELEASED_TAG = "3.7.1-rusd.0.15.0"
+OWN_TAG = "stable"                      # shows no version
 # As in doc/kubernetes.md.
 DISARM = "f=/bitnami/etcd/member_removal.log; test -d $f || { rm -f $f && mkdir $f; }"
 
@@ -23,13 +24,14 @@ def earlier_chart(ctl: str) -> None:
     if not os.path.exists(server):
         pytest.skip("needs " + server)
     with tempfile.TemporaryDirectory() as scratch:
-        script("image", "rusd/etcd:" + RELEASED_TAG, "programs", shutil.copy(server, scratch + "/rusd"), ctl)
+        for tag in (RELEASED_TAG, OWN_TAG):
+            script("image", "rusd/etcd:" + tag, "programs", shutil.copy(server, scratch + "/rusd"), ctl)
     chart = extract_released_chart(tempfile.mkdtemp(dir=ROOT + "/tmp"))[len(ROOT):]
     for pinned in (False, True):
         with Namespace("earlier") as space:
             release = Release(space)
             space.secret("root", {"password": PASSWORD})
-            release.install("auth.existingSecret=root", "podLabels.team=a", "declareHook.timeoutSeconds=%d" % LIMIT, *(["image.tag=" + RELEASED_TAG] if pinned else []),
+            release.install("auth.existingSecret=root", "podLabels.team=a", "declareHook.timeoutSeconds=%d" % LIMIT, *(["image.tag=" + OWN_TAG] if pinned else []),
                             chart=chart)
             release.settles(3)
             generated = space.get("secrets")["rusd-peer-tls"]["data"]
@@ -86,16 +88,16 @@ def start_bitnami(space: Namespace, name: str, image: str) -> str:
 
 
 def bitnami(etcd: str) -> None:
-    """The procedure of doc/kubernetes.md."""
+    """The procedure of doc/kubernetes.md.  The client knows only Bitnami's names."""
     programs = [os.path.join(os.path.dirname(shutil.which(etcd) or etcd), name) for name in ("etcd", "etcdctl")]
     if not all(map(os.path.exists, programs)):
         pytest.skip("needs etcd 3.6 or later, next to etcdctl: make check-kubernetes ETCD=/path/to/etcd")
     script("image", "bitnami:local", "debian", *programs)
     with Namespace("bitnami") as space:
         release = Release(space, "shop-etcd")
-        domains = (start_bitnami(space, release.name, "localhost/bitnami:local"), release.domain)
+        release.domain = start_bitnami(space, release.name, "localhost/bitnami:local")
         space.secret("root", {"password": PASSWORD})
-        with Writer(["shop-etcd-%d.%s:2379" % (number, domain) for domain in domains for number in range(3)], "--password", PASSWORD) as client:
+        with release.writer(3, "--password", PASSWORD) as client:
             began = client.progresses()
             listed = space.kubectl("exec", "shop-etcd-0", "--", "etcdctl", "member", "list")
             for number in range(3):
@@ -104,7 +106,8 @@ def bitnami(etcd: str) -> None:
             until(lambda: not space.get("pods"), "the pods are gone")
             check("FailedPreStopHook" in space.kubectl("get", "events"), "the hook was called")
             release.install("fullnameOverride=shop-etcd", "persistence.takeOverEtcd=true", "persistence.size=8Gi", "auth.existingSecret=root",
-                            "podSecurityContext.runAsUser=1001", "podSecurityContext.fsGroup=1001")
+                            "podSecurityContext.runAsUser=1001", "podSecurityContext.fsGroup=1001", "service.headlessName=shop-etcd-headless",
+                            "quotaBytes=1Gi", "extraEnv[0].name=ETCD_AUTO_COMPACTION_RETENTION", "extraEnv[0].value=1h")
             release.settles(3)
             measured("longest write pause", client.longest_pause(began))
             check({member["ID"] for member in release.members().values()} == {int(line.split(",")[0], 16) for line in listed.splitlines()}, "no member was removed")

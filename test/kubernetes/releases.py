@@ -121,7 +121,7 @@ def rolling_restarts() -> None:
 
 
 def reinstall() -> None:
-    """What an operator does besides upgrading: misuse kubectl scale, reinstall, grow the volumes, and add a password."""
+    """What an operator does besides upgrading: misuse kubectl scale, reinstall, grow the volumes, and add and change a password."""
     with Namespace("reinstall") as space:
         release = Release(space)
         release.install("shutdownWaitSeconds=5")
@@ -152,6 +152,13 @@ def reinstall() -> None:
             release.upgrade("auth.existingSecret=root")
             release.settles(3)
             check_closed(release)
+
+            space.change_secret("root", {"password": "changed"})
+            release.refresh_mounts()
+            until(lambda: all("does not hold root's password" in space.kubectl("logs", pod) for pod in release.pods()), "all members have the changed Secret")
+            check(release.reports("root-password-mismatch"), "no condition")
+            space.kubectl("exec", "-i", "rusd-0", "--", "rusdctl", "--password=" + PASSWORD, "user", "passwd", "root", "--interactive=false", stdin="changed\n")
+            until(lambda: not release.reports("root-password-mismatch"), "the passwords agree")
             release.holds(3, client)
 
 

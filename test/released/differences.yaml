@@ -14,4 +14,24 @@
 # An entry for a default or limit names it.  With "lifted", it may only increase:
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
-f6b53d1: []
+f6b53d1:
+  - value: chart/accepts/persistence.size=*
+    lifted: a quota that does not fit into the volume causes only a warning
+  - suite: test/kubernetes/chart.py
+    test: test_mistake
+    lifted: values that 0.15.0 accepted render again, and doubtful ones cause a warning
+    old: check(done.returncode != 0 and message in done.stderr, done.stderr)
+    new: |-
+      check(done.returncode == 0 if values == "image.tag=3.7.1-rusd.0.15.0"
+            else done.returncode == 0 and message in done.stdout if values in (
+                "quotaBytes=8", "quotaBytes=10Gi", "persistence.size=1Gi", "jobResources.requests.memory=64",
+                "s3.path=bucket/../other", "s3.path=bucket/$(POD)")
+            else done.returncode != 0 and message in done.stderr, done.stderr)
+
+c6ff8e1:
+  - suite: test/kubernetes/chart.py
+    lifted: >-
+      the hook Job refused every upgrade without a quorum. Members now read the list themselves, so
+      only this release's image gets the hook
+    old: '"tls.peer.existingSecret=peer"'
+    new: '"tls.peer.existingSecret=peer,image.tag=3.7.1-rusd.0.15.0"'

@@ -1,4 +1,20 @@
-{{/* Refuses values that cannot work, where values.schema.json cannot tell or cannot explain. */}}
+{{/*
+Refuses values that cannot work, where values.schema.json cannot tell or cannot explain. Doubtful
+values get only a warning, because a release that runs with them must remain upgradable.
+*/}}
+
+{{/* Takes (list $ TEXT). */}}
+{{- define "rusd.warn" -}}
+{{- $_ := set (first .).Values "rusdWarnings" (append (first .).Values.rusdWarnings (last .)) -}}
+{{- end -}}
+
+{{/* Takes (list $ VALUE_NAME QUANTITY USUAL_MINIMUM). */}}
+{{- define "rusd.warnIfSmall" -}}
+{{- $bytes := include "rusd.quantity" (slice . 1 3) | float64 -}}
+{{- if lt $bytes (include "rusd.quantity" (list "" (last .)) | float64) -}}
+{{- include "rusd.warn" (list (first .) (printf "%s: %v means %.12g bytes, which is less than %s" (index . 1) (index . 2) $bytes (last .))) -}}
+{{- end -}}
+{{- end -}}
 
 {{/* A Kubernetes quantity as a number.  Takes (list VALUE_NAME QUANTITY). */}}
 {{- define "rusd.quantity" -}}
@@ -22,15 +38,15 @@
 {{- end -}}
 
 {{- define "rusd.quota" -}}
-{{ include "rusd.bytes" (list "quotaBytes" .Values.quotaBytes "1Mi") }}
+{{ include "rusd.bytes" (list "quotaBytes" .Values.quotaBytes "1") }}
 {{- end -}}
 
 {{- define "rusd.volumeSize" -}}
-{{ include "rusd.bytes" (list "persistence.size" .Values.persistence.size "100M") }}
+{{ include "rusd.bytes" (list "persistence.size" .Values.persistence.size "1M") }}
 {{- end -}}
 
 {{- define "rusd.checkValues" -}}
-{{- range $part := list "Resources" "Names" "TLS" "Storage" "Extras" -}}
+{{- range $part := list "Resources" "Names" "TLS" "Sizes" "Storage" "Extras" -}}
 {{- include (print "rusd.check" $part) $ -}}
 {{- end -}}
 {{- end -}}
@@ -44,9 +60,16 @@
 {{- fail (printf "%s: there is no such resource" $path) -}}
 {{- else if has (toString $amount) (list "0" "<nil>") -}}
 {{- else if has $name (list "memory" "ephemeral-storage") -}}
-{{- $_ := include "rusd.bytes" (list $path $amount (ternary "64Mi" "1Mi" (eq (print $side "." $name) "limits.memory"))) -}}
+{{- if eq $side "limits" -}}
+{{- $_ := include "rusd.bytes" (list $path $amount "1M") -}}
+{{- end -}}
+{{- include "rusd.warnIfSmall" (list $ $path $amount (ternary "64Mi" "1Mi" (eq (print $side "." $name) "limits.memory"))) -}}
 {{- else if and (gt (include "rusd.quantity" (list $path $amount) | float64) 256.0) (eq $name "cpu") -}}
-{{- fail (printf "%s: %v is a number of cores (write 500m for half a core)" $path $amount) -}}
+{{- $text := printf "%s: %v is a number of cores (write 500m for half a core)" $path $amount -}}
+{{- if eq $side "requests" -}}
+{{- fail $text -}}
+{{- end -}}
+{{- include "rusd.warn" (list $ $text) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -65,8 +88,11 @@
 {{- if and (eq (toString .Values.service.clusterIP) "None") (ne .Values.service.type "ClusterIP") -}}
 {{- fail "service.clusterIP=None requires service.type=ClusterIP" -}}
 {{- end -}}
-{{- if and (include "rusd.oldImage" .) (or .Values.archive.enabled .Values.persistence.takeOverEtcd (eq (include "rusd.peerSource" .) "derived")) -}}
-{{- fail (printf "image.tag %s is too old for archive.enabled, persistence.takeOverEtcd and the default peer TLS: clear it" .Values.image.tag) -}}
+{{- if eq (include "rusd.headlessName" .) (include "rusd.name" .) -}}
+{{- fail "service.headlessName must differ from the name of the client Service" -}}
+{{- end -}}
+{{- if and (include "rusd.oldImage" .) (or (include "rusd.usesArchive" .) .Values.suspend .Values.persistence.takeOverEtcd (eq (include "rusd.peerSource" .) "derived")) -}}
+{{- fail (printf "image.tag %s is too old for an archive, suspend, persistence.takeOverEtcd and a shared peer secret: clear it, or set image.version if it has rusd 0.16 or later" .Values.image.tag) -}}
 {{- end -}}
 {{- if and .Values.serviceAccount.annotations (not .Values.serviceAccount.create) -}}
 {{- fail "serviceAccount.annotations requires serviceAccount.create" -}}
@@ -94,25 +120,53 @@
 {{- end -}}
 {{- end -}}
 
+{{- define "rusd.checkSizes" -}}
+{{- include "rusd.warnIfSmall" (list . "quotaBytes" .Values.quotaBytes "1Mi") -}}
+{{- include "rusd.warnIfSmall" (list . "persistence.size" .Values.persistence.size "100M") -}}
+{{- $quota := include "rusd.quota" . -}}
+{{- if ge (float64 $quota) (include "rusd.volumeSize" . | float64) -}}
+{{- include "rusd.warn" (list . (printf "quotaBytes (%s) does not fit into persistence.size (%v)" $quota .Values.persistence.size)) -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "rusd.checkStorage" -}}
 {{- $restore := .Values.restore -}}
-{{- /* Kubernetes would expand $(NAME) in a command. */}}
-{{- range $key, $path := dict "s3.path" .Values.s3.path "restore.snapshot" $restore.snapshot -}}
+{{- $rehearsal := .Values.archive.rehearsal -}}
+{{- /* Kubernetes expands $(NAME) in a command. That can suit snapshots, but an archive needs one path. */}}
+{{- range $key, $path := dict "s3.path" .Values.s3.path "restore.snapshot" $restore.snapshot "restore.source" $restore.source -}}
 {{- if regexMatch `//|(^|/)\.\.?(/|$)|\$[($]|[[:cntrl:]]|^\s|\s$|^/$` ($path | default "") -}}
-{{- fail (printf "%s: %q must be a plain path, without a scheme such as s3://" $key $path) -}}
+{{- $text := printf "%s: %q must be a plain path, without a scheme such as s3://" $key $path -}}
+{{- if or (include "rusd.usesArchive" $) (contains "://" $path) -}}
+{{- fail $text -}}
+{{- end -}}
+{{- include "rusd.warn" (list $ $text) -}}
+{{- else if and (ne $key "restore.snapshot") (not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` ($path | default ""))) -}}
+{{- fail (printf "%s: %q must be BUCKET or BUCKET/PREFIX" $key $path) -}}
 {{- end -}}
 {{- end -}}
-{{- if not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` (.Values.s3.path | default "")) -}}
-{{- fail (printf "s3.path: %q must be BUCKET or BUCKET/PREFIX" .Values.s3.path) -}}
+{{- range $key, $target := dict "restore" $restore "archive.rehearsal" $rehearsal -}}
+{{- $time := $target.toTime | default "" -}}
+{{- if and $time $target.toRevision -}}
+{{- fail (printf "set either %s.toTime or %s.toRevision" $key $key) -}}
 {{- end -}}
-{{- if and $restore.toTime $restore.toRevision -}}
-{{- fail "set either restore.toTime or restore.toRevision" -}}
+{{- if and $time (or (eq $key "restore") (ne $time "latest")) (toDate "2006-01-02T15:04:05Z07:00" $time).IsZero -}}
+{{- fail (printf "%s.toTime: %q is not a time with a zone, such as 2026-12-21T13:03:20Z" $key $time) -}}
 {{- end -}}
-{{- if and (or $restore.toTime $restore.toRevision) (or $restore.snapshot (not .Values.archive.enabled)) -}}
-{{- fail "restore.toTime and restore.toRevision require archive.enabled, and no restore.snapshot" -}}
 {{- end -}}
-{{- if and $restore.toTime (toDate "2006-01-02T15:04:05Z07:00" ($restore.toTime | default "")).IsZero -}}
-{{- fail (printf "restore.toTime: %q is not a time with a zone, such as 2026-12-21T13:03:20Z" $restore.toTime) -}}
+{{- if and (or $restore.toTime $restore.toRevision) (or $restore.snapshot (not (include "rusd.usesArchive" .))) -}}
+{{- fail "restore.toTime and restore.toRevision require archive.enabled or restore.source, and no restore.snapshot" -}}
+{{- end -}}
+{{- if and (or $rehearsal.toTime $rehearsal.toRevision) (not .Values.archive.enabled) -}}
+{{- fail "archive.rehearsal.toTime and archive.rehearsal.toRevision require archive.enabled" -}}
+{{- end -}}
+{{- if and $restore.source (or $restore.snapshot .Values.persistence.takeOverEtcd) -}}
+{{- fail "restore.source conflicts with restore.snapshot and persistence.takeOverEtcd" -}}
+{{- end -}}
+{{- if and $restore.source .Values.archive.enabled (eq (include "rusd.sourcePath" .) (include "rusd.archivePath" .)) -}}
+{{- fail "restore.source is the archive that this release writes to: give it another name or s3.path" -}}
+{{- end -}}
+{{- if and $restore.sourceEncryptionSecret (not $restore.source) -}}
+{{- fail "restore.sourceEncryptionSecret requires restore.source" -}}
 {{- end -}}
 {{- /* In a cluster, a member that lost its volume would restore again instead of rejoining. */}}
 {{- if and $restore.snapshot (ne (int .Values.replicas) 1) -}}
@@ -121,12 +175,12 @@
 {{- if and $restore.snapshot .Values.persistence.takeOverEtcd -}}
 {{- fail "set either restore.snapshot or persistence.takeOverEtcd" -}}
 {{- end -}}
-{{- if .Values.archive.enabled -}}
+{{- if include "rusd.usesArchive" . -}}
 {{- if (dateModify .Values.archive.timeout (toDate "2006" "2000")).After (toDate "2006-01-02" "2000-01-02") -}}
 {{- fail "archive.timeout must be at most 24h" -}}
 {{- end -}}
 {{- with dig "limits" "memory" "" (.Values.resources | default dict) -}}
-{{- $_ := include "rusd.bytes" (list "resources.limits.memory with archive.enabled" . "256M") -}}
+{{- $_ := include "rusd.bytes" (list "resources.limits.memory with an archive" . "256M") -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -140,6 +194,9 @@
 {{- end -}}
 {{- end -}}
 {{- $volumes := list "data" "scratch" "members" "rclone" "peer-tls" "client-tls" "auth" -}}
+{{- if .Values.s3.credentialsSecret -}}
+{{- $volumes = append $volumes "s3-credentials" -}}
+{{- end -}}
 {{- range .Values.extraVolumes -}}
 {{- if has .name $volumes -}}
 {{- fail (printf "extraVolumes: the name %s is taken" .name) -}}
@@ -174,7 +231,7 @@ server refuse the same changes.
 {{- /* Declaring other peer URLs would ask the cluster to replace all its members. */}}
 {{- with dig "data" "ETCD_INITIAL_CLUSTER" "" $config -}}
 {{- if ne (splitList "," . | first) (splitList "," (include "rusd.members" $) | first) -}}
-{{- fail "tls.peer.enabled and clusterDomain cannot be changed: restore a backup into a new release" -}}
+{{- fail "service.headlessName, tls.peer.enabled and clusterDomain cannot be changed: restore a backup into a new release" -}}
 {{- end -}}
 {{- end -}}
 
@@ -183,12 +240,6 @@ server refuse the same changes.
 {{- if ne $size (include "rusd.bytes" (list "" .spec.resources.requests.storage "0")) -}}
 {{- fail "persistence.size cannot be changed while the StatefulSet exists: see doc/kubernetes.md#growing-volumes" -}}
 {{- end -}}
-{{- end -}}
-
-{{- /* A release that already has such a quota can still be upgraded. */}}
-{{- $quota := include "rusd.quota" . -}}
-{{- if and (ge (float64 $quota) (float64 $size)) (not (contains (printf `"--quota-backend-bytes=%s"` $quota) (toJson $set))) -}}
-{{- fail (printf "quotaBytes (%s) does not fit into persistence.size (%v), which should be about four times as large" $quota .Values.persistence.size) -}}
 {{- end -}}
 
 {{- /* A volume with data would be used as it is, and nothing would be restored. */}}

@@ -11,9 +11,21 @@
 {{ include "rusd.name" . }}.{{ .Release.Namespace }}
 {{- end -}}
 
-{{/* Whether image.tag names a version that has no --members-file, as an older release's may. */}}
+{{/*
+Whether the image predates --members-file. If a pinned tag or digest shows no version, it counts as
+old while the installed StatefulSet has it without that flag.
+*/}}
 {{- define "rusd.oldImage" -}}
-{{- if regexMatch `-rusd\.0\.(1[0-5]|[0-9])\.` (.Values.image.tag | default "") }}true{{ end -}}
+{{- $tag := .Values.image.tag | default "" -}}
+{{- /* A bare version below 0.10 is more likely the user's own numbering. */}}
+{{- $version := .Values.image.version | default (regexFind `rusd[-.]v?\d+\.\d+|^v?0\.[1-9]\d+` $tag | regexFind `\d+\.\d+`) -}}
+{{- if $version -}}
+{{- if semverCompare "<0.16.0" $version }}true{{ end -}}
+{{- else if $tag -}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (include "rusd.name" .) | dig "spec" "template" "spec" "containers" list -}}
+{{- if and (eq .name "rusd") (hasSuffix (print ":" $tag) .image) (not (contains "--members-file=" (toJson .command))) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* ---- labels ---- */}}
@@ -43,7 +55,7 @@ rusd/store: {{ include "rusd.name" . | quote }}
 {{- end }}
 {{- end -}}
 
-{{/* An object's metadata. Takes a dict with root, and optionally suffix, labels and annotations. */}}
+{{/* An object's metadata. Takes a dict with root, and optionally name or suffix, labels and annotations. */}}
 {{- define "rusd.metadata" -}}
 {{- $root := .root -}}
 {{- $own := merge (include "rusd.instance" $root | fromYaml) (dict
@@ -51,7 +63,7 @@ rusd/store: {{ include "rusd.name" . | quote }}
   "app.kubernetes.io/version" $root.Chart.AppVersion
   "app.kubernetes.io/managed-by" $root.Release.Service
   "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_")) -}}
-name: {{ print (include "rusd.name" $root) (.suffix | default "") | quote }}
+name: {{ .name | default (print (include "rusd.name" $root) (.suffix | default "")) | quote }}
 namespace: {{ quote $root.Release.Namespace }}
 labels: {{- merge $own (.labels | default dict) ($root.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- with merge (dict) (.annotations | default dict) ($root.Values.commonAnnotations | default dict) }}
@@ -87,6 +99,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{/*
 Where members get their certificate: none, existing, certManager, derived, or generated. Earlier
 charts generated one. A release keeps it, because a member with another could not join the rest.
+An old image cannot derive one.
 */}}
 {{- define "rusd.peerSource" -}}
 {{- $name := include "rusd.name" . -}}
@@ -99,7 +112,7 @@ existing
 certManager
 {{- else -}}
 {{- $volumes := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "template" "spec" "volumes" list -}}
-{{- if or (contains (quote $secret) (toJson $volumes)) (and (not $volumes) (lookup "v1" "Secret" .Release.Namespace $secret)) -}}
+{{- if or (contains (quote $secret) (toJson $volumes)) (and (not $volumes) (or (include "rusd.oldImage" .) (lookup "v1" "Secret" .Release.Namespace $secret))) -}}
 generated
 {{- else -}}
 derived
@@ -109,9 +122,14 @@ derived
 
 {{/* ---- addresses ---- */}}
 
+{{/* A pod has a DNS name below only one Service, so the members cannot have two such names. */}}
+{{- define "rusd.headlessName" -}}
+{{ .Values.service.headlessName | default (printf "%s-peers" (include "rusd.name" .)) }}
+{{- end -}}
+
 {{/* The domain below which each member has its name. */}}
 {{- define "rusd.domain" -}}
-{{ include "rusd.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "rusd.headlessName" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
 {{- define "rusd.clientScheme" -}}
@@ -142,13 +160,4 @@ derived
 {{- range $i := until (int .Values.replicas) -}}
 {{ if $i }},{{ end }}{{ include "rusd.clientURL" (list $ (printf "%s-%d" (include "rusd.name" $) $i)) }}
 {{- end -}}
-{{- end -}}
-
-{{/* s3.path and the archive, as rclone names them. */}}
-{{- define "rusd.remote" -}}
-:s3:{{ required "s3.path is required for backup, archive and restore" (trimAll "/" .Values.s3.path) }}
-{{- end -}}
-
-{{- define "rusd.archive" -}}
-{{ include "rusd.remote" . }}/{{ include "rusd.token" . }}
 {{- end -}}

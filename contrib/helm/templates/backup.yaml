@@ -1,6 +1,6 @@
 {{- if .Values.backup.enabled }}
 {{- $name := printf "%s-backup" (include "rusd.name" .) }}
-{{- $remote := include "rusd.remote" . }}
+{{- $remote := include "rusd.remote" (list . "snapshots") }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-backup") | nindent 2 }}
@@ -40,6 +40,7 @@ spec:
                 - rclone
                 - delete
                 - --verbose
+                - --max-depth=1
                 - --min-age={{ . }}
                 - --filter=- /$(POD).db
                 - --filter=+ /{{ $name }}-[0-9]*.db
@@ -49,4 +50,5 @@ spec:
           volumes:
             - {name: scratch, emptyDir: {}}
             {{- include "rusd.clientVolumes" . | nindent 12 }}
+            {{- include "rusd.rcloneVolumes" . | nindent 12 }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- $name := include "rusd.name" . }}
+{{- $headless := include "rusd.headlessName" . }}
 {{- range $side := list "peer" "client" }}
 {{- $options := (get $.Values.tls $side).certManager }}
 {{- if $options.enabled }}
@@ -40,7 +41,11 @@ spec:
   {{- $names := list (printf "*.%s" (include "rusd.domain" $)) }}
   {{- if eq $side "client" }}
   {{- range list "" (print "." $.Release.Namespace) (print "." $.Release.Namespace ".svc") (print "." $.Release.Namespace ".svc." $.Values.clusterDomain) }}
-  {{- $names = concat $names (list (print $name .) (print "*." $name "-peers" .)) }}
+  {{- $names = concat $names (list (print $name .) (print "*." $headless .)) }}
+  {{- end }}
+  {{- /* OpenSSL needs two labels after a wildcard. With all possible members, scaling needs no new certificate. */}}
+  {{- range until 9 }}
+  {{- $names = append $names (printf "%s-%d.%s" $name . $headless) }}
   {{- end }}
   {{- end }}
   dnsNames: {{- concat $names ($options.dnsNames | default list) | uniq | toYaml | nindent 4 }}

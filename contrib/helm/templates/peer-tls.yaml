@@ -14,7 +14,7 @@ kind: Secret
 metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-secret" "annotations" $account) | nindent 2 }}
 type: kubernetes.io/service-account-token
 {{- else if eq $source "generated" }}
-# Only in a release of an earlier chart. Deleting it before an upgrade renews it.
+# Only in a release of an earlier chart or image. Deleting it before an upgrade renews it.
 apiVersion: v1
 kind: Secret
 metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-tls") | nindent 2 }}

@@ -14,7 +14,7 @@ spec:
 # A name for each member. Members must find each other before they can become ready.
 apiVersion: v1
 kind: Service
-metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peers" "labels" (dict "app.kubernetes.io/component" "member")) | nindent 2 }}
+metadata: {{- include "rusd.metadata" (dict "root" . "name" (include "rusd.headlessName" .) "labels" (dict "app.kubernetes.io/component" "member")) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

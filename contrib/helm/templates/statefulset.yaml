@@ -3,6 +3,7 @@
 {{- $oldImage := include "rusd.oldImage" . }}
 {{- $restore := .Values.restore }}
 {{- $archive := .Values.archive }}
+{{- $usesArchive := include "rusd.usesArchive" . }}
 {{- $clientURL := include "rusd.clientURL" (list . "$(POD)") }}
 {{- $identity := list
   "--name=$(POD)"
@@ -13,8 +14,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "rusd.metadata" (dict "root" .) | nindent 2 }}
 spec:
-  replicas: {{ int .Values.replicas }}
-  serviceName: {{ $name }}-peers
+  replicas: {{ if .Values.suspend }}0{{ else }}{{ int .Values.replicas }}{{ end }}
+  serviceName: {{ include "rusd.headlessName" . | quote }}
   # No member is ready until a majority runs.
   podManagementPolicy: Parallel
   minReadySeconds: {{ int .Values.minReadySeconds }}
@@ -23,7 +24,7 @@ spec:
   template:
     metadata: {{- include "rusd.podMetadata" (list . "member") | nindent 6 }}
     spec:
-      {{- include "rusd.pod" (list . (or $archive.enabled $restore.snapshot)) | nindent 6 }}
+      {{- include "rusd.pod" (list . (or $usesArchive $restore.snapshot)) | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.shutdownWaitSeconds 60 }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
@@ -46,10 +47,10 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "rusd.serviceSelector" . | nindent 20 }}
         {{- end }}
-      {{- if or .Values.extraInitContainers $archive.enabled $restore.snapshot }}
+      {{- if or .Values.extraInitContainers $usesArchive $restore.snapshot }}
       initContainers:
         {{- include "rusd.extraContainers" (list . .Values.extraInitContainers) | nindent 8 }}
-        {{- if $archive.enabled }}
+        {{- if $usesArchive }}
         {{- include "rusd.installRclone" . | nindent 8 }}
         {{- end }}
         {{- if $restore.snapshot }}
@@ -62,7 +63,7 @@ spec:
             - --error-on-no-transfer
             - --ignore-times
             - --verbose
-            - {{ printf "%s/%s" (include "rusd.remote" .) $restore.snapshot | quote }}
+            - {{ printf "%s/%s" (include "rusd.remote" (list . "snapshots")) $restore.snapshot | quote }}
             - /scratch/snapshot.db
         - name: restore
           {{- include "rusd.container" . | nindent 10 }}
@@ -133,13 +134,20 @@ spec:
             - --take-over-etcd
             - --allow-bootstrap=false
             {{- end }}
+            {{- if $usesArchive }}
             {{- if $archive.enabled }}
-            - {{ printf "--archive-remote=%s" (include "rusd.archive" .) | quote }}
+            - {{ printf "--archive-remote=%s" (include "rusd.remote" (list . "archive")) | quote }}
+            {{- end }}
             - --rclone-program=/opt/rclone/rclone
+            {{- if $archive.enabled }}
             - --archive-timeout={{ $archive.timeout }}
             - --backup-interval={{ $archive.backupInterval }}
             - --backup-keep={{ int $archive.backupKeep }}
-            {{- if or $archive.autoRestore $restore.toTime $restore.toRevision }}
+            {{- end }}
+            {{- if $restore.source }}
+            - {{ printf "--restore-source=%s" (include "rusd.remote" (list . "source")) | quote }}
+            {{- end }}
+            {{- if or $archive.autoRestore $restore.source $restore.toTime $restore.toRevision }}
             - --restore-from-archive
             {{- end }}
             {{- with $restore.toTime }}
@@ -152,11 +160,11 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
-          {{- if or $oldImage (and $archive.enabled .Values.s3.existingSecret) .Values.extraEnvFrom }}
+          {{- if or $oldImage (and $usesArchive .Values.s3.existingSecret) .Values.extraEnvFrom }}
           envFrom:
             {{- if $oldImage }}
             - configMapRef: {name: {{ quote $name }}}
-            {{- else if $archive.enabled }}
+            {{- else if $usesArchive }}
             {{- include "rusd.rcloneEnvFrom" . | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnvFrom }}
@@ -166,8 +174,12 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- if $archive.enabled }}
+            {{- if $usesArchive }}
             {{- include "rusd.rcloneEnv" . | nindent 12 }}
+            {{- include "rusd.cryptEnv" (list . "source") | nindent 12 }}
+            {{- end }}
+            {{- if $archive.enabled }}
+            {{- include "rusd.cryptEnv" (list . "archive") | nindent 12 }}
             {{- end }}
             {{- include "rusd.clientEnv" (list . $clientURL) | nindent 12 }}
             {{- with .Values.extraEnv }}
@@ -198,8 +210,9 @@ spec:
             - {name: data, mountPath: /var/lib/rusd}
             - {name: scratch, mountPath: /var/tmp}
             - {name: members, mountPath: /etc/rusd/members, readOnly: true}
-            {{- if $archive.enabled }}
+            {{- if $usesArchive }}
             - {name: rclone, mountPath: /opt/rclone, readOnly: true}
+            {{- include "rusd.credentialsMount" . | nindent 12 }}
             {{- end }}
             {{- if .Values.tls.peer.enabled }}
             - {name: peer-tls, mountPath: /etc/rusd/peer, readOnly: true}
@@ -215,8 +228,11 @@ spec:
           configMap:
             name: {{ quote $name }}
             items: [{key: ETCD_INITIAL_CLUSTER, path: list}]
-        {{- if $archive.enabled }}
+        {{- if $usesArchive }}
         - {name: rclone, emptyDir: {}}
+        {{- end }}
+        {{- if or $usesArchive $restore.snapshot }}
+        {{- include "rusd.credentialsVolume" . | nindent 8 }}
         {{- end }}
         {{- if .Values.tls.peer.enabled }}
         - name: peer-tls

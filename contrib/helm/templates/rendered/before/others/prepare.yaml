@@ -9,6 +9,7 @@ global: {}
 tls: {peer: {certManager: {}}, client: {certManager: {}}}
 networkPolicy: {}
 serviceAccount: {}
+s3: {encryption: {}}
 archive:
   timeout: 5s
   backupInterval: 6h
@@ -29,5 +30,6 @@ archive:
 {{- end }}
 {{- $_ := set .Release "rusdStores" (append $stores $name) }}
 
+{{- $_ := set .Values "rusdWarnings" list }}
 {{- include "rusd.checkValues" . }}
 {{- include "rusd.checkInstalled" . }}

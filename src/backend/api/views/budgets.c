@@ -67,7 +67,8 @@ admin_budget_set(RpcCall *call)
 		if (limits[i] != 0 && is_user_budget == (i == BUDGET_BYTES))
 			return call_answer_failure(
 				call, INVALID_ARGUMENT,
-				"rusd: only a prefix has a budget of bytes, and it has no other");
+				"rusd: the budget was not set: use --bytes only with a prefix, and --writes, "
+				"--watches or --connections only with a user");
 	}
 	if (!has_any)
 		return call_answer_failure(call, INVALID_ARGUMENT, "rusd: the budget has no limit");

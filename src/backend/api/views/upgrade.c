@@ -95,9 +95,11 @@ admin_finish_upgrade(RpcCall *call)
 	if (rpc_control(call->rpc)->role != ROLE_LEADER)
 		return RUSD_NOT_LEADER;
 	if (find_missing(call->rpc, missing) > 0)
-		return call_answer_failure(call, FAILED_PRECONDITION,
-								   "not all members are connected and run the new program: rusdctl "
-								   "endpoint status tells which it waits for");
+		return call_answer_failure(
+			call, FAILED_PRECONDITION,
+			"not all members are connected and run the new version, so the cluster keeps serving "
+			"at its current feature level: "
+			"start or upgrade the members that rusdctl endpoint status names, then retry");
 	call->on_reply = raise_replied;
 	return ask(call, QUESTION_RAISE_LEVEL, 0);
 }

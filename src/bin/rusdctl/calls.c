@@ -122,9 +122,9 @@ ctl_is_old_token(const Client *client, const char *why)
  * Repeats the call if our token was refused.  That is safe, because the server has not carried out
  * the refused call (CLIENT-4).
  */
-static int
-call(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
-	 const char **error)
+int
+ctl_call_on(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
+			const char **error)
 {
 	const Access *access = client_owner(client);
 	int code = call_once(client, method, request, reply, error);
@@ -141,7 +141,7 @@ ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request
 {
 	void *reply;
 
-	return call(client, method, request, &reply, error) == RPC_OK ? reply : NULL;
+	return ctl_call_on(client, method, request, &reply, error) == RPC_OK ? reply : NULL;
 }
 
 /* Returns the error if the server is unreachable or too slow, and otherwise NULL. */
@@ -165,7 +165,7 @@ call_batch(Client *client, const RpcMethod *method, Call *const *calls, size_t c
 	return outage;
 }
 
-/* Like call(), for a batch, which it overwrites. */
+/* Like ctl_call_on(), for a batch, which it overwrites. */
 static const char *
 call_batch_with_login(Client *client, const RpcMethod *method, Call **calls, size_t count)
 {
@@ -357,7 +357,7 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 		while (default_client != NULL)
 		{
 			void *reply = NULL;
-			int code = call(default_client, method, request, &reply, error);
+			int code = ctl_call_on(default_client, method, request, &reply, error);
 
 			if (code == RPC_OK)
 				return reply;

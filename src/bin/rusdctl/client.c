@@ -140,7 +140,9 @@ start_http2(Client *c, int64_t deadline)
 
 	c->has_received = false;
 	restart_keepalive(c);
-	if (net_link_connect(conn->authority, conn->tls, INT32_MAX, &c->link) != RUSD_OK)
+	if (net_link_connect(conn->authority, conn->tls,
+						 c->options->response_max != 0 ? c->options->response_max : INT32_MAX,
+						 &c->link) != RUSD_OK)
 		return connection_fail(conn, "out of memory");
 	while (!net_link_is_established(c->link) && c->lost == RPC_OK && client_now() < deadline)
 		client_wait(c, NULL, 0, deadline);

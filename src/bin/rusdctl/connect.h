@@ -31,6 +31,7 @@ typedef struct ConnectOptions
 	int64_t keepalive_time;
 	int64_t keepalive_timeout;  /* ns that the server has to answer a ping */
 	struct TlsContext *context; /* NULL until connect.c has read the files */
+	uint32_t response_max;      /* a longer response fails with ResourceExhausted; 0: 2 GiB */
 } ConnectOptions;
 
 /* Reads certificates and keys.  Returns NULL, or an error for free() that names the file. */

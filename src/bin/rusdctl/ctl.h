@@ -168,8 +168,8 @@ extern Flag activity_flags[], cluster_flags[], compaction_flags[], defrag_flags[
 	force_new_cluster_flags[], import_flags[], inspect_flags[], lock_flags[], mirror_flags[],
 	put_flags[], range_flags[], report_flags[], salvage_flags[], verify_flags[], txn_flags[],
 	undo_takeover_flags[], usage_flags[], watch_flags[];
-extern RunCommand run_set_aside;
-extern Flag set_aside_flags[];
+extern RunCommand run_recover, run_set_aside;
+extern Flag recover_flags[], set_aside_flags[];
 extern const Command alarm_group[], auth_group[], budget_group[], check_group[], completion_group[],
 	downgrade_group[], endpoint_group[], lease_group[], member_group[], role_group[],
 	snapshot_group[], user_group[];
@@ -266,6 +266,9 @@ extern bool ctl_is_old_token(const Client *client, const char *why);
 /* Repeats the call if our token was refused.  The answer lives until ctl_release(). */
 extern void *ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
 					 const char **error);
+/* The same, but returns the gRPC status. */
+extern int ctl_call_on(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
+					   void **reply, const char **error);
 
 /* One of many calls of a method. */
 typedef struct Call

@@ -13,7 +13,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "ctl.h"
+#include "batch.h"
 #include "watcher.h"
 
 #define PAGE_KEYS 1000
@@ -31,7 +31,7 @@ static struct
 		   .user = "",
 		   .password = "",
 		   .insecure_transport = true,
-		   .max_ops = 128};
+		   .max_ops = BATCH_DEFAULT_OPS};
 
 /* The cluster that gets the copy. */
 static struct
@@ -49,8 +49,8 @@ static struct
 static struct
 {
 	Etcdserverpb__RequestOp **ops;
-	size_t count;
-	size_t bytes;
+	BatchSize size; /* bytes count only in the first copy */
+	BatchSize limit;
 } batch;
 
 Flag mirror_flags[] = {
@@ -120,10 +120,10 @@ commit(void)
 	Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
 	const char *why;
 
-	if (batch.count == 0)
+	if (batch.size.ops == 0)
 		return;
 	request.success = batch.ops;
-	request.n_success = batch.count;
+	request.n_success = batch.size.ops;
 	if (dest.client != NULL && client_is_lost(dest.client))
 	{
 		client_close(dest.client);
@@ -132,17 +132,16 @@ commit(void)
 	connect_destination();
 	if (ctl_try(dest.client, &txn_method, &request.base, &why) == NULL)
 		mirror_fail(EXIT_ERROR, why);
-	dest.total += (int64_t) batch.count;
-	batch.count = batch.bytes = 0;
+	dest.total += (int64_t) batch.size.ops;
+	batch.size = (BatchSize){0};
 }
 
 /* ---- changes ---- */
 
 /* Adds a change to the next transaction: a put, or with a NULL as the value a deletion. */
 static void
-mirror_add(ProtobufCBinaryData key, const ProtobufCBinaryData *value)
+mirror_add(ProtobufCBinaryData key, const ProtobufCBinaryData *value, size_t bytes)
 {
-	Etcdserverpb__RequestOp *op = ctl_alloc(sizeof(*op));
 	/* The name that the key has in the destination. */
 	size_t from = strlen(asked.prefix);
 	size_t to = strlen(asked.dest_prefix);
@@ -150,25 +149,10 @@ mirror_add(ProtobufCBinaryData key, const ProtobufCBinaryData *value)
 
 	memcpy(name.data, asked.dest_prefix, to);
 	memcpy(name.data + to, key.data + from, key.len - from);
-	etcdserverpb__request_op__init(op);
-	if (value != NULL)
-	{
-		op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-		op->request_put = ctl_alloc(sizeof(*op->request_put));
-		etcdserverpb__put_request__init(op->request_put);
-		op->request_put->key = name;
-		op->request_put->value = *value;
-	}
-	else
-	{
-		op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-		op->request_delete_range = ctl_alloc(sizeof(*op->request_delete_range));
-		etcdserverpb__delete_range_request__init(op->request_delete_range);
-		op->request_delete_range->key = name;
-	}
-	if (batch.count == (size_t) asked.max_ops)
+	if (!batch_accepts(batch.size, batch.limit, bytes))
 		commit();
-	batch.ops[batch.count++] = op;
+	batch.ops[batch.size.ops++] = batch_operation(name, value);
+	batch.size.bytes += bytes;
 }
 
 /* Prints the total when it is due.  Call this again when the returned descriptor is readable. */
@@ -225,14 +209,8 @@ copy_page(Etcdserverpb__RangeRequest *request, ProtobufCBinaryData *next)
 
 	mirror_check_source(reply->header);
 	for (size_t i = 0; i < reply->n_kvs; i++)
-	{
-		size_t bytes = reply->kvs[i]->key.len + reply->kvs[i]->value.len;
-
-		if (batch.bytes + bytes > COPY_BYTES)
-			commit();
-		mirror_add(reply->kvs[i]->key, &reply->kvs[i]->value);
-		batch.bytes += bytes;
-	}
+		mirror_add(reply->kvs[i]->key, &reply->kvs[i]->value,
+				   reply->kvs[i]->key.len + reply->kvs[i]->value.len);
 	commit();
 	(void) tell_total();
 	request->revision = request->revision == 0 ? reply->header->revision : request->revision;
@@ -273,7 +251,8 @@ repeat(const Etcdserverpb__WatchResponse *answer)
 			commit();
 			dest.told = before;
 		}
-		mirror_add(e->kv->key, e->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? NULL : &e->kv->value);
+		mirror_add(e->kv->key, e->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? NULL : &e->kv->value,
+				   0);
 	}
 	commit();
 	if (answer->n_events > 0)
@@ -314,8 +293,7 @@ run_mirror(int argc, char **argv)
 	if (asked.no_prefix && *asked.dest_prefix != '\0')
 		ctl_fail(EXIT_BAD_ARGS, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same "
 								"time, choose one");
-	if (asked.max_ops < 1 || asked.max_ops > INT32_MAX)
-		ctl_fail(EXIT_BAD_ARGS, "--max-txn-ops must be at least 1");
+	batch.limit = (BatchSize){batch_checked_ops(asked.max_ops), COPY_BYTES};
 	if (!asked.no_prefix && *asked.dest_prefix == '\0')
 		asked.dest_prefix = asked.prefix;
 	dest.endpoint = argv[0];
@@ -323,7 +301,7 @@ run_mirror(int argc, char **argv)
 	dest.access.connect.keepalive_timeout = ctl.access.connect.keepalive_timeout;
 	set_tls(&dest.access.connect, asked.insecure_transport);
 	set_user(&dest.access, asked.user, asked.password, "Destination Password: ");
-	batch.ops = ctl_alloc((size_t) asked.max_ops * sizeof(*batch.ops));
+	batch.ops = ctl_alloc(batch.limit.ops * sizeof(*batch.ops));
 	connect_destination();
 	if (asked.revision > 1)
 		dest.told = asked.revision - 1;

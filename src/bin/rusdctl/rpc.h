@@ -82,6 +82,8 @@ extern void client_wait(Client *client, struct pollfd *others, size_t other_coun
 #define RPC_DEADLINE_EXCEEDED 4
 #define RPC_PERMISSION_DENIED 7
 #define RPC_RESOURCE_EXHAUSTED 8
+#define RPC_FAILED_PRECONDITION 9
+#define RPC_OUT_OF_RANGE 11
 #define RPC_UNIMPLEMENTED 12
 #define RPC_INTERNAL 13
 #define RPC_UNAVAILABLE 14

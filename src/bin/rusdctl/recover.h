@@ -1,0 +1,177 @@
+/*
+ * recover.h
+ *	  What the files of rusdctl recover share.
+ *
+ * Unless stated otherwise, these functions end the program on failure.
+ *
+ * src/bin/rusdctl/recover.h
+ */
+#ifndef RUSDCTL_RECOVER_H
+#define RUSDCTL_RECOVER_H
+
+#include "backup/restore/restore.h"
+#include "batch.h"
+#include "etcdformat/bolt/digest.h"
+#include "etcdformat/bolt/record.h"
+
+/* A key that does not exist has only its name, and so the version 0. */
+typedef RecordKeyValue KeyState;
+
+static inline bool
+key_exists(const KeyState *state)
+{
+	return state->version != 0;
+}
+
+static inline ProtobufCBinaryData
+as_binary(Bytes bytes)
+{
+	return (ProtobufCBinaryData){bytes.length, (uint8_t *) (uintptr_t) bytes.data};
+}
+
+static inline Bytes
+as_bytes(ProtobufCBinaryData binary)
+{
+	return (Bytes){binary.data, binary.len};
+}
+
+/* ==== recoverfile.c ==== */
+
+/* A sequence of KeyValue messages, framed as in KeyExtract.output. */
+typedef struct KeyFile
+{
+	FILE *stream;
+	const char *name; /* for errors */
+	uint64_t unread;  /* bytes */
+	Digest *digest;   /* of all that is written; may be NULL */
+	uint8_t *buffers[2];
+	size_t record_count; /* read so far */
+} KeyFile;
+
+/* The copy lives until ctl_release(). */
+extern Bytes copy_bytes(Bytes bytes);
+/* Compares existence, value and lease, but not revisions. */
+extern bool same_content(const KeyState *a, const KeyState *b);
+
+extern KeyFile keyfile_temporary(void);
+extern void keyfile_write(KeyFile *file, const KeyState *state);
+/* Finishes any writing, and starts to read from the beginning. */
+extern void keyfile_rewind(KeyFile *file);
+/* Returns false at the end.  The last two results stay valid. */
+extern bool keyfile_read(KeyFile *file, KeyState *state);
+/* Reads a record that must exist. */
+extern KeyState keyfile_expect(KeyFile *file);
+extern void keyfile_close(KeyFile *file);
+/* Reports errno. */
+does_not_return extern void keyfile_fail(const KeyFile *file, const char *verb);
+
+/* ==== recoverplan.c ==== */
+
+typedef enum Action
+{
+	ACTION_CREATE,
+	ACTION_OVERWRITE,
+	ACTION_DELETE,
+	/* The remaining ones write nothing. */
+	ACTION_KEEP_CHANGED,
+	ACTION_KEEP_NEW,
+	ACTION_SKIP_LEASED,
+	ACTION_UNCHANGED,
+	ACTION_COUNT
+} Action;
+
+typedef struct Step
+{
+	Action action;
+	KeyState before; /* in the cluster */
+	KeyState after;  /* has a value only if the action writes it */
+} Step;
+
+typedef struct Plan
+{
+	RestoreRange *ranges; /* ascending and disjoint; each is one key or one prefix */
+	size_t range_count;
+	bool overwrites;
+	bool deletes_new;
+	bool is_undo;
+	BatchSize batch_limit;
+
+	uint64_t cluster_id;
+	int64_t revision;
+	uint64_t source_cluster_id; /* 0: unknown */
+	int64_t source_revision;
+
+	/* Set by plan_build(). */
+	KeyFile steps; /* in key order */
+	uint64_t totals[ACTION_COUNT];
+	uint64_t writes;
+	uint64_t write_bytes;
+	uint64_t transactions;
+} Plan;
+
+/* Returns the key or prefix that the user has named. */
+extern Bytes selection_name(const RestoreRange *range);
+extern bool selection_has(const RestoreRange *range, Bytes key);
+/* Merges two files in key order.  For an undo, `source` has two states per key. */
+extern void plan_build(Plan *plan, KeyFile *source, KeyFile *current);
+/* These iterate after keyfile_rewind(&plan->steps).  A step is valid until the next one. */
+extern bool plan_next(Plan *plan, Step *step);
+extern bool plan_next_write(Plan *plan, Step *step);
+/* An upper bound of what the step adds to a transaction. */
+extern size_t step_bytes(const Step *step);
+
+/* ==== recoverundo.c ==== */
+
+/* Ensures that the file durably records all writes of the plan.  Never changes an existing file. */
+extern void undo_save(const char *path, Plan *plan);
+/* Verifies the file and sets the plan's ranges and source.  The result is for plan_build(). */
+extern KeyFile undo_open(const char *path, Plan *plan);
+
+/* ==== recovercluster.c ==== */
+
+typedef enum WriteResult
+{
+	WRITE_DONE,
+	WRITE_CONFLICT,  /* a comparison has failed */
+	WRITE_TOO_LARGE, /* above --max-txn-ops or --max-request-bytes */
+	WRITE_UNCERTAIN, /* it may have taken effect, or may still do so */
+	WRITE_REFUSED,   /* another attempt would not help */
+	WRITE_MISROUTED  /* another cluster has responded */
+} WriteResult;
+
+/* Sets plan->cluster_id, and plan->revision to the current one. */
+extern void cluster_identify(Plan *plan);
+/* Returns a temporary file with the selected keys at a revision. */
+extern KeyFile cluster_copy(const Plan *plan, int64_t revision, bool is_source);
+/* Revision 0 is the current one.  Returns false on failure. */
+extern bool cluster_read(Bytes key, int64_t revision, KeyState *state, const char **error);
+/* Sends one transaction, once.  After WRITE_UNCERTAIN, a read must succeed before the next one. */
+extern WriteResult cluster_write(const Step *steps, size_t count, const char **error);
+/* The time at which to give up on an outage that begins now. */
+extern int64_t cluster_retry_deadline(void);
+
+/* ==== recoverprint.c ==== */
+
+/* The five counts add up to Plan.writes. */
+typedef struct Outcome
+{
+	uint64_t done;
+	uint64_t conflicts;
+	uint64_t too_large;
+	uint64_t uncertain;
+	uint64_t remaining;
+	bool was_split;    /* the server's limits are lower than planned */
+	const char *error; /* why the run has stopped early, or NULL */
+} Outcome;
+
+/* If `will_apply` is set, print_outcome() must complete the output. */
+extern void print_plan(Plan *plan, bool will_apply);
+extern void print_failed_key(const char *reason, Bytes key);
+extern void print_outcome(const Plan *plan, const Outcome *outcome);
+
+/* ==== recoverapply.c ==== */
+
+/* Writes the plan, and prints the outcome. */
+extern void plan_apply(Plan *plan);
+
+#endif /* RUSDCTL_RECOVER_H */

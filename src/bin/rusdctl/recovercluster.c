@@ -1,0 +1,303 @@
+/*
+ * recovercluster.c
+ *	  The requests of rusdctl recover.
+ *
+ * Only a read opens a connection, and every response is checked.  So a write goes only to an endpoint
+ * that has shown the ID of the planned cluster [ctl-12].
+ *
+ * src/bin/rusdctl/recovercluster.c
+ */
+#include "rusd_fe.h"
+
+#include "base/utils/progress.h"
+#include "recover.h"
+
+/* An outage may last this many times --command-timeout: 30 s by default, for several elections. */
+#define OUTAGE_TIMEOUTS 6
+/*
+ * Range limits keys, not bytes.  So pages start small, and double while they stay below the target
+ * size.  They should be large, because the server counts the rest of the range for each page.
+ */
+#define PAGE_KEYS_FIRST 64
+#define PAGE_KEYS_MAX 16384
+#define PAGE_TARGET_BYTES (8 << 20)
+/* If values suddenly get larger, a response is abandoned at this size. */
+#define RESPONSE_BYTES_MAX (32 << 20)
+
+static struct
+{
+	Client *client; /* NULL: not connected */
+	size_t next_endpoint;
+	uint64_t id;
+	int64_t revision;    /* the highest so far; 0: no response yet */
+	bool has_huge_value; /* one that exceeds RESPONSE_BYTES_MAX */
+} cluster;
+
+int64_t
+cluster_retry_deadline(void)
+{
+	/* A wrong endpoint or a standby is reported as promptly as by other commands. */
+	int64_t timeouts = cluster.revision != 0 ? OUTAGE_TIMEOUTS : 1;
+
+	return client_now() + timeouts * Min(Max(ctl.command_timeout, 0), 86400 * NS_PER_S);
+}
+
+static void
+cluster_disconnect(void)
+{
+	client_close(cluster.client);
+	cluster.client = NULL;
+}
+
+/* etcd reports overload and dropped proposals as Unknown.  A reset stream gives the last two. */
+static bool
+is_transient(int code)
+{
+	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED || code == RPC_UNKNOWN ||
+		   code == RPC_CANCELLED || code == RPC_INTERNAL;
+}
+
+/* All requests are linearizable, so only a restored cluster can report a lower revision. */
+static bool
+is_same_cluster(const Etcdserverpb__ResponseHeader *header, const char **error)
+{
+	if (header == NULL)
+		*error = "the response has no header";
+	else if (cluster.revision != 0 && header->cluster_id != cluster.id)
+		*error = ctl_printf("the cluster ID has changed from %s to %s: check --endpoints",
+							hex_id(cluster.id), hex_id(header->cluster_id));
+	else if (header->revision < cluster.revision)
+		*error = ctl_printf("the cluster was restored or replaced: its revision has decreased from "
+							"%" PRId64 " to %" PRId64,
+							cluster.revision, header->revision);
+	else
+	{
+		cluster.id = header->cluster_id;
+		cluster.revision = header->revision;
+		return true;
+	}
+	return false;
+}
+
+/* Tries the endpoints in turn.  On failure returns NULL, and *code is RPC_OK if no call has failed. */
+static const Etcdserverpb__RangeResponse *
+read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const char **error)
+{
+	int64_t deadline = cluster_retry_deadline();
+	bool may_recover = false;
+
+	*code = RPC_OK;
+	for (size_t attempts = 1;; attempts++)
+	{
+		const char *why = NULL;
+		bool is_absent = true;
+		void *reply;
+
+		ctl.access.connect.response_max = cluster.has_huge_value ? 0 : RESPONSE_BYTES_MAX;
+		if (cluster.client == NULL)
+			cluster.client = ctl_open(ctl.endpoints[cluster.next_endpoint++ % ctl.endpoint_count],
+									  &is_absent, &why);
+		if (cluster.client != NULL)
+		{
+			*code = ctl_call_on(cluster.client, &range_method, &request->base, &reply, error);
+			if (*code == RPC_OK)
+				return is_same_cluster(((Etcdserverpb__RangeResponse *) reply)->header, error)
+						   ? reply
+						   : NULL;
+			cluster_disconnect();
+			/* A learner responds with FailedPrecondition. */
+			if (!is_transient(*code) && *code != RPC_FAILED_PRECONDITION)
+				return NULL;
+		}
+		else if (*code == RPC_OK)
+			*error = why;
+		may_recover |= is_absent;
+		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
+			return NULL;
+		ctl_pause();
+	}
+}
+
+/* Lowers request->limit if the response is too large for either side. */
+static const Etcdserverpb__RangeResponse *
+read_page(Etcdserverpb__RangeRequest *request, int *code, const char **error)
+{
+	for (;;)
+	{
+		const Etcdserverpb__RangeResponse *reply = read_with_failover(request, code, error);
+
+		if (*code != RPC_RESOURCE_EXHAUSTED || (request->limit <= 1 && cluster.has_huge_value))
+			return reply;
+		cluster.has_huge_value |= request->limit <= 1;
+		request->limit = Max(request->limit / 8, 1);
+	}
+}
+
+static KeyState
+state_of(const Mvccpb__KeyValue *kv)
+{
+	return (KeyState){.key = as_bytes(kv->key),
+					  .value = as_bytes(kv->value),
+					  .create_revision = kv->create_revision,
+					  .mod_revision = kv->mod_revision,
+					  .version = kv->version,
+					  .lease = kv->lease};
+}
+
+void
+cluster_identify(Plan *plan)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	const char *error;
+	int code;
+
+	/* The user may have no permission outside the selection. */
+	request.key = as_binary(plan->ranges[0].key);
+	request.count_only = true;
+	if (read_with_failover(&request, &code, &error) == NULL)
+		ctl_fail(code == RPC_OK && cluster.client == NULL ? EXIT_BAD_CONNECTION : EXIT_ERROR, "%s",
+				 error);
+	plan->cluster_id = cluster.id;
+	plan->revision = cluster.revision;
+}
+
+bool
+cluster_read(Bytes key, int64_t revision, KeyState *state, const char **error)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	const Etcdserverpb__RangeResponse *reply;
+
+	request.key = as_binary(key);
+	request.revision = revision;
+	reply = read_page(&request, &(int){0}, error);
+	if (reply != NULL)
+		*state = reply->n_kvs > 0 ? state_of(reply->kvs[0]) : (KeyState){.key = key};
+	return reply != NULL;
+}
+
+/* Moves the request to the smallest key after `last`.  The caller frees *buffer. */
+static void
+continue_after(Etcdserverpb__RangeRequest *request, ProtobufCBinaryData last, uint8_t **buffer)
+{
+	free(*buffer);
+	*buffer = calloc(1, last.len + 1);
+	if (*buffer == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	request->key = (ProtobufCBinaryData){last.len + 1, memcpy(*buffer, last.data, last.len)};
+}
+
+static void
+copy_range(KeyFile *file, const RestoreRange *range, int64_t revision, bool is_source)
+{
+	Progress progress =
+		progress_begin_plain(is_source ? "reading the history" : "reading the cluster", 0);
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	const char *remedy = is_source ? ": use --snapshot or an archive" : ": run the command again";
+	uint8_t *next_key = NULL;
+	uint64_t done = 0;
+
+	request.key = as_binary(range->key);
+	request.range_end = as_binary(range->range_end);
+	request.revision = revision;
+	request.limit = PAGE_KEYS_FIRST;
+	for (bool more = true; more;)
+	{
+		const void *mark = ctl_mark();
+		const char *error;
+		int code;
+		const Etcdserverpb__RangeResponse *reply = read_page(&request, &code, &error);
+		uint64_t bytes = 0;
+
+		if (reply == NULL)
+		{
+			progress_end(&progress);
+			ctl_fail(EXIT_ERROR, "could not read revision %" PRId64 " (%s)%s", revision, error,
+					 code == RPC_OUT_OF_RANGE ? remedy : "");
+		}
+		for (size_t i = 0; i < reply->n_kvs; i++)
+		{
+			KeyState state = state_of(reply->kvs[i]);
+
+			keyfile_write(file, &state);
+			bytes += state.key.length + state.value.length;
+		}
+		more = reply->more;
+		if (more && reply->n_kvs == 0)
+			ctl_fail(EXIT_ERROR, "the server has announced more keys, but sent none");
+		if (more)
+		{
+			uint64_t average = bytes / reply->n_kvs + 1;
+
+			continue_after(&request, reply->kvs[reply->n_kvs - 1]->key, &next_key);
+			request.limit = Min(Min(2 * request.limit, PAGE_KEYS_MAX),
+								(int64_t) (PAGE_TARGET_BYTES / average + 1));
+			progress.all = done + average * (uint64_t) reply->count;
+			done += bytes;
+			progress_show(&progress, done);
+		}
+		ctl_release(mark);
+	}
+	progress_end(&progress);
+	free(next_key);
+}
+
+KeyFile
+cluster_copy(const Plan *plan, int64_t revision, bool is_source)
+{
+	KeyFile file = keyfile_temporary();
+
+	for (size_t i = 0; i < plan->range_count; i++)
+		copy_range(&file, &plan->ranges[i], revision, is_source);
+	keyfile_rewind(&file);
+	return file;
+}
+
+/* A missing key has the mod_revision 0. */
+static Etcdserverpb__Compare *
+compare_revision(const KeyState *planned)
+{
+	Etcdserverpb__Compare *compare = ctl_alloc(sizeof(*compare));
+
+	etcdserverpb__compare__init(compare);
+	compare->key = as_binary(planned->key);
+	compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
+	compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+	compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+	compare->mod_revision = planned->mod_revision;
+	return compare;
+}
+
+WriteResult
+cluster_write(const Step *steps, size_t count, const char **error)
+{
+	Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+	const Etcdserverpb__TxnResponse *response;
+	void *reply;
+	int code;
+
+	Check(cluster.client != NULL);
+	request.n_compare = request.n_success = count;
+	request.compare = ctl_alloc(count * sizeof(*request.compare));
+	request.success = ctl_alloc(count * sizeof(*request.success));
+	for (size_t i = 0; i < count; i++)
+	{
+		ProtobufCBinaryData value = as_binary(steps[i].after.value);
+
+		request.compare[i] = compare_revision(&steps[i].before);
+		request.success[i] = batch_operation(as_binary(steps[i].before.key),
+											 key_exists(&steps[i].after) ? &value : NULL);
+	}
+	code = ctl_call_on(cluster.client, &txn_method, &request.base, &reply, error);
+	if (is_transient(code))
+	{
+		cluster_disconnect();
+		return WRITE_UNCERTAIN;
+	}
+	if (code != RPC_OK)
+		return code == RPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
+	response = reply;
+	if (!is_same_cluster(response->header, error))
+		return WRITE_MISROUTED;
+	*error = "other clients keep changing the keys";
+	return response->succeeded ? WRITE_DONE : WRITE_CONFLICT;
+}

@@ -1,0 +1,151 @@
+/*
+ * recoverfile.c
+ *	  Key states, and the sequential files that keep them out of memory.
+ *
+ * src/bin/rusdctl/recoverfile.c
+ */
+#include "rusd_fe.h"
+
+#include <sys/stat.h>
+
+#include "base/port/scratch.h"
+#include "recover.h"
+
+/* The tag, and a varint of 32 bits. */
+#define FRAME_BYTES_MAX 6
+
+Bytes
+copy_bytes(Bytes bytes)
+{
+	if (bytes.length == 0)
+		return (Bytes){0};
+	return (Bytes){memcpy(ctl_alloc(bytes.length), bytes.data, bytes.length), bytes.length};
+}
+
+bool
+same_content(const KeyState *a, const KeyState *b)
+{
+	return key_exists(a) == key_exists(b) && a->lease == b->lease &&
+		   compare_bytes(a->value, b->value) == 0;
+}
+
+void
+keyfile_fail(const KeyFile *file, const char *verb)
+{
+	ctl_fail(EXIT_IO, "could not %s %s: %s", verb, file->name, strerror(errno));
+}
+
+does_not_return static void
+fail_reading(const KeyFile *file)
+{
+	if (ferror(file->stream))
+		keyfile_fail(file, "read");
+	ctl_fail(EXIT_ERROR, "%s is corrupt, or has an unknown format", file->name);
+}
+
+KeyFile
+keyfile_temporary(void)
+{
+	KeyFile file = {.name = ctl_printf("a temporary file in %s ($TMPDIR)", scratch_directory())};
+	int descriptor = scratch_file(scratch_directory());
+
+	if (descriptor < 0 || (file.stream = fdopen(descriptor, "w+")) == NULL)
+		keyfile_fail(&file, "create");
+	return file;
+}
+
+void
+keyfile_write(KeyFile *file, const KeyState *state)
+{
+	const void *mark = ctl_mark();
+	Mvccpb__KeyValue message = MVCCPB__KEY_VALUE__INIT;
+	size_t length, used = 0;
+	uint8_t *record;
+
+	message.key = as_binary(state->key);
+	message.value = as_binary(state->value);
+	message.create_revision = state->create_revision;
+	message.mod_revision = state->mod_revision;
+	message.version = state->version;
+	message.lease = state->lease;
+	length = protobuf_c_message_get_packed_size(&message.base);
+	Check(length <= UINT32_MAX);
+	record = ctl_alloc(FRAME_BYTES_MAX + length);
+	record[used++] = RESTORE_KEY_TAG;
+	for (; length >= 0x80; length >>= 7)
+		record[used++] = (uint8_t) (length | 0x80);
+	record[used++] = (uint8_t) length;
+	used += protobuf_c_message_pack(&message.base, record + used);
+	if (fwrite(record, 1, used, file->stream) != used)
+		keyfile_fail(file, "write");
+	if (file->digest != NULL)
+		digest_add(file->digest, record, used);
+	ctl_release(mark);
+}
+
+void
+keyfile_rewind(KeyFile *file)
+{
+	struct stat about;
+
+	if (fflush(file->stream) != 0)
+		keyfile_fail(file, "write");
+	if (fseeko(file->stream, 0, SEEK_SET) != 0 || fstat(fileno(file->stream), &about) != 0)
+		keyfile_fail(file, "read");
+	file->unread = (uint64_t) about.st_size;
+}
+
+static uint64_t
+read_varint(KeyFile *file)
+{
+	uint64_t value = 0;
+	int byte;
+
+	for (int shift = 0; shift < 32 && file->unread > 0 && (byte = getc(file->stream)) != EOF;
+		 shift += 7)
+	{
+		file->unread--;
+		value |= (uint64_t) (byte & 0x7f) << shift;
+		if (byte < 0x80)
+			return value;
+	}
+	fail_reading(file);
+}
+
+KeyState
+keyfile_expect(KeyFile *file)
+{
+	uint8_t **buffer = &file->buffers[file->record_count++ % lengthof(file->buffers)];
+	uint64_t tag = read_varint(file);
+	uint64_t length = read_varint(file);
+	KeyState state;
+
+	if (tag != RESTORE_KEY_TAG || length > file->unread)
+		fail_reading(file);
+	free(*buffer);
+	*buffer = malloc(Max(length, 1));
+	if (*buffer == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	if (fread(*buffer, 1, length, file->stream) != length ||
+		record_key_value((Bytes){*buffer, length}, &state) != RUSD_OK || state.key.length == 0)
+		fail_reading(file);
+	file->unread -= length;
+	return state;
+}
+
+bool
+keyfile_read(KeyFile *file, KeyState *state)
+{
+	if (file->unread == 0)
+		return false;
+	*state = keyfile_expect(file);
+	return true;
+}
+
+void
+keyfile_close(KeyFile *file)
+{
+	(void) fclose(file->stream);
+	for (size_t i = 0; i < lengthof(file->buffers); i++)
+		free(file->buffers[i]);
+}

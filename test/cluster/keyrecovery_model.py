@@ -1,0 +1,162 @@
+"""rusdctl recover against a model, with concurrent writers, lost responses and SIGKILL [ctl-12].
+
+A run's plan must equal the model's at the revision that it names.  Then the server's history is read
+revision by revision: whatever the writers did not do must be a planned write to an unchanged key.
+The seed fixes the data, options and faults, but not the timing of the background writer.
+
+test/cluster/keyrecovery_model.py
+"""
+from __future__ import annotations
+
+import collections
+import concurrent.futures
+import json
+import random
+import threading
+
+import pytest
+
+from interceptor import Injected, Interceptor
+from keyrecovery import Store, actions, failures
+from node import Node, wait_until
+from running import Running
+
+pytestmark = [pytest.mark.slow, pytest.mark.busy]
+
+ROUNDS = 12
+KEYS = [prefix + suffix for prefix in (b"a/", b"a/b/", b"ab/", b"c/") for suffix in (b"", b"\0", b"\xff", *(b"%d" % i for i in range(9)))]
+PREFIXES = ["a", "a/", "a/b/", "ab/", "c/"]
+WRITES = ("create", "overwrite", "delete")
+
+
+def content(kv):
+    return kv and (kv.value, kv.lease)
+
+
+def expected_action(then, now, options):
+    if any(kv and kv.lease for kv in (then, now)):
+        return "skip-leased"
+    if content(then) == content(now):
+        return "unchanged"
+    if not now:
+        return "create"
+    if not then:
+        return "delete" if "--delete-new" in options else "keep-new"
+    return "overwrite" if "--overwrite" in options else "keep-changed"
+
+
+class Trial:
+    def __init__(self, store, seed, directory):
+        self.store, self.chooser, self.directory = store, random.Random(seed), directory
+        self.foreign = set()                    # the writers' revisions
+        self.seen = collections.Counter()
+
+    def state(self, revision=0):
+        return {kv.key: kv for kv in self.store.client.range(b"\0", b"\0", revision=revision).kvs}
+
+    def scribble(self, chooser):
+        key, value, kind = chooser.choice(KEYS), chooser.choice([b"", b"x", b"y", chooser.randbytes(200)]), chooser.random()
+        if kind < 0.7:
+            self.foreign.add((self.store.put_leased if kind < 0.07 else self.store.client.put)(key, value).header.revision)
+        elif (response := self.store.delete(key)).deleted:
+            self.foreign.add(response.header.revision)
+
+    def run_disturbed(self, words, kill_at):
+        """Returns the JSON output and the exit status."""
+        faults, background = (random.Random(self.chooser.random()) for _ in range(2))
+        stop, started = threading.Event(), []
+
+        def write():
+            for _ in range(20):
+                if not stop.wait(background.random() / 100):
+                    self.scribble(background)
+
+        def disturb(number, forward):
+            for _ in range(faults.randrange(4)):
+                self.scribble(faults)
+            if number == kill_at:
+                wait_until(lambda: started, "its start")[0].kill()
+            fate = faults.random()
+            response = forward() if fate > 0.15 else None
+            if fate < 0.3:
+                raise Injected(faults.choice(["UNAVAILABLE", "DEADLINE_EXCEEDED"]))
+            return response
+
+        with (concurrent.futures.ThreadPoolExecutor(1) as pool, Interceptor(self.store.client, Txn=disturb) as proxy,
+              Running(self.store.ctl, [proxy.endpoint], "recover", "-w", "json", *words) as command):
+            started.append(command.process)
+            writer = pool.submit(write)
+            status = command.ended()
+            stop.set()
+            writer.result()
+        assert command.lines and status in (0, 1, -9), command.complaints
+        self.seen["killed"] += status < 0
+        return json.loads(command.lines[0].partition(',"result"')[0] + "}" if status < 0 else command.lines[0]), status
+
+    def check_run(self, plan, status, source, model):
+        """Returns the state at planning, and the keys to write."""
+        first = plan["target"]["revision"]
+        planned = previous = self.state(first)
+        assert actions(plan) == model(planned)
+        wanted = {key for key, action in actions(plan).items() if action in WRITES}
+        touched, reached = set(), set()
+        for revision in range(first + 1, self.store.revision() + 1):
+            state = self.state(revision)
+            for key in (key for key in {*previous, *state} if previous.get(key) != state.get(key)):
+                if content(state.get(key)) == content(source.get(key)):
+                    reached.add(key)
+                if revision in self.foreign:
+                    touched.add(key)
+                else:
+                    assert key in wanted and previous.get(key) == planned.get(key) and content(state.get(key)) == content(source.get(key))
+                    self.seen[actions(plan)[key]] += 1
+            previous = state
+        if status >= 0:
+            failed = set(failures(plan))
+            assert wanted - reached <= failed <= wanted & touched
+            assert status == bool(failed) and plan["result"]["done"] == len(wanted - failed)
+            self.seen["conflict"] += len(failed)
+        return planned, wanted
+
+    def play_round(self, number):
+        chooser, store = self.chooser, self.store
+        prefixes = chooser.sample(PREFIXES, chooser.randint(1, 3))
+        for _ in range(40):
+            self.scribble(chooser)
+        origin = store.fill({prefix.encode() + b"0": b"x" for prefix in prefixes})
+        source = self.state()
+        if chooser.random() < 0.4:
+            store.run("snapshot", "save", self.directory / "db")
+            origin = "--snapshot=%s" % (self.directory / "db")
+        store.delete(*sorted(chooser.sample(KEYS, 2)))
+        for _ in range(30):
+            self.scribble(chooser)
+        options = [[], ["--overwrite"], ["--delete-new"], ["--overwrite", "--delete-new"]][number % 4]
+        words = [*prefixes, "--prefix", origin, *options, "--apply", "--max-txn-ops=%d" % chooser.choice([1, 3, 8, 128])]
+
+        def model(now):
+            return {key: expected_action(source.get(key), now.get(key), options) for key in {*source, *now} if key.startswith(tuple(map(str.encode, prefixes)))}
+
+        undo, second, last = (self.directory / ("undo-%d-%d" % (number, run)) for run in range(3))
+        original, written = self.check_run(*self.run_disturbed([*words, "--undo-file=%s" % undo], chooser.randint(1, 3)), source, model)
+        self.check_run(*self.run_disturbed([*words, "--undo-file=%s" % second], None), source, model)
+        self.check_run(store.recover(*words, "--undo-file", last), 0, source, model)
+        assert not set(model(self.state()).values()) & set(WRITES)
+
+        def undo_action(key, now):
+            action = expected_action(original.get(key), now, ["--overwrite", "--delete-new"])
+            return "keep-changed" if action in WRITES and content(now) != content(source.get(key)) else action
+
+        if written:
+            self.check_run(*self.run_disturbed(["--undo=%s" % undo, "--apply", "--max-txn-ops=3"], chooser.choice([None, 2])), original,
+                           lambda now: {key: undo_action(key, now.get(key)) for key in written})
+
+
+@pytest.mark.parametrize("fixture", ["program", "etcd"], ids=["rusd", "etcd"])
+def test_model(request, ctl, seed, tmp_path, fixture):
+    with Node(request.getfixturevalue(fixture), ["--max-txn-ops=6"]) as node:
+        trial = Trial(Store(ctl, node), seed, tmp_path)
+        for number in range(ROUNDS):
+            trial.play_round(number)
+    print(dict(trial.seen))
+    assert all(trial.seen[name] for name in (*WRITES, "killed", "conflict"))

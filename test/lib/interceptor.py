@@ -1,0 +1,74 @@
+"""A gRPC proxy for Range and Txn, with which a test acts at an exact point of a client's run.
+
+test/lib/interceptor.py
+"""
+from __future__ import annotations
+
+import concurrent.futures
+from collections.abc import Callable
+from typing import Any
+
+import grpc
+
+from node import Client, free_ports
+
+# Gets the number of the call within its method, from 1, and a function that forwards it.  Returns the response.
+Hook = Callable[[int, Callable[[], Any]], Any]
+
+
+class Injected(grpc.RpcError):
+    """A hook raises this to fail a call."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def code(self) -> grpc.StatusCode:
+        return grpc.StatusCode[self.name]
+
+    def details(self) -> str:
+        return "injected failure"
+
+
+class Interceptor:
+    def __init__(self, upstream: Client, **hooks: Hook) -> None:
+        self.upstream, self.hooks = upstream, hooks
+        self.calls: list[str] = []
+        self.errors: list[Exception] = []
+        self.endpoint = "127.0.0.1:%d" % free_ports(1)[0]
+        self.pool = concurrent.futures.ThreadPoolExecutor(1)
+        handlers = grpc.method_handlers_generic_handler("etcdserverpb.KV", {name: self.handler(name) for name in ("Range", "Txn")})
+        self.server = grpc.server(self.pool, [handlers])
+        self.server.add_insecure_port(self.endpoint)
+
+    def __enter__(self) -> Interceptor:
+        self.server.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.server.stop(None).wait()
+        self.pool.shutdown()
+        if self.errors:
+            raise self.errors[0]
+
+    def handler(self, name: str) -> grpc.RpcMethodHandler:
+        def serve(request: Any, context: grpc.ServicerContext) -> Any:
+            def forward() -> Any:
+                return self.upstream.call("KV/" + name, request)
+            self.calls.append(name)
+            try:
+                return self.hooks[name](self.calls.count(name), forward) if name in self.hooks else forward()
+            except grpc.RpcError as error:
+                return context.abort(error.code(), error.details())
+            except Exception as error:
+                self.errors.append(error)
+                return context.abort(grpc.StatusCode.ABORTED, "the hook has failed")
+        return grpc.unary_unary_rpc_method_handler(serve, self.upstream.message(name + "Request").FromString, lambda response: response.SerializeToString())
+
+
+def before(wanted: int, action: Callable[[], object]) -> Hook:
+    """Returns a hook that acts before it forwards the call with this number."""
+    def hook(number: int, forward: Callable[[], Any]) -> Any:
+        if number == wanted:
+            action()
+        return forward()
+    return hook

@@ -350,7 +350,7 @@ def test_few_backups(program: str, ctl: str) -> None:
         def thinned_out() -> bool:
             """Backups go on, so the end may soon be in all of them, and its part of the log is gone."""
             backups = [int(name[:16], 16) for name in archive.files(".db")]
-            return len(backups) <= 3 and backups[-1] >= index and all(int(name[17:33], 16) > backups[0] for name in archive.files(".part"))
+            return len(backups) <= 3 and backups[-1] >= index and all(int(name[17:33], 16) >= backups[0] for name in archive.files(".part"))
         wait_until(thinned_out, "two backups and the log behind them are left", every=0.1)
         client.close()
         expected = state_of(node)

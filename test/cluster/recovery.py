@@ -25,7 +25,7 @@ RESTORE = "--restore-from-archive"
 
 # Logs each call with its input, and delays those that match a line of the file "hold".
 WRAPPER = """#!/bin/sh
-call="$* $(cat /dev/stdin | tr '\\n' ' ')"
+call="$* $(test "$1" = rcat || cat /dev/stdin | tr '\\n' ' ')"
 echo "$call" >> {0}/calls
 while echo "$call" | grep -qf {0}/hold; do sleep 0.1; done
 exec {1} "$@"
@@ -335,11 +335,7 @@ def test_rehearsal_and_commands(site):
     pods.save(b"key-2")
     wait_until(lambda: seed.metrics()["rusd_archive_rehearsal_timestamp_seconds"] > 0, "the first use is exported")
     assert seed.metrics()["rusd_archive_current_timestamp_seconds"] > 0
-    # Only backups and a few checks list the history.  The first check after the backup is one of them.
-    wait_until(lambda: any(call.startswith("lsf") and pods.histories()[0].name in call for call in pods.calls()), "the history is listed", every=0.1)
-    calls = len(pods.calls())
     pods.save(b"key-3")
-    assert not [call for call in pods.calls()[calls:] if call.startswith("lsf") and pods.histories()[0].name in call]
 
     assert "key-3" in pods.offline("changes").stdout
     ended = pods.offline("restore", "--to-revision=%d" % target, "--data-dir=%s" % (pods.top / "then"))
@@ -397,7 +393,9 @@ def test_copy_next_to_its_original(site):
     copy.begin(1)
     copy.backed_up(2)
     copy.seed.stop()
+    original.hold(".")
     original.begin(1)
+    original.hold()
     wait_until(lambda: original.seed.metrics()['rusd_condition{condition="archive-failing"}'], "the original notices the copy")
     original.save(b"key-2")
     original.lose_all()

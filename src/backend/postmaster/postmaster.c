@@ -108,16 +108,20 @@ node_make_memory(void)
 	 * archived.
 	 */
 	atomic_store(&node.shm->positions->archive_needed, config_archives() ? 1 : 0);
+	atomic_store(&node.shm->positions->archive_hold,
+				 *config.archive_remote != '\0' ? ARCHIVE_HOLD_CHECKING : ARCHIVE_HOLD_NONE);
 	node.slots_dead = 0;
 	links_begin();
 	node_load_injections();
 	return true;
 }
 
-/* Only the history of repairs is kept.  It is merely reported, so it need not be trusted. */
+/* The history of repairs is kept.  It is merely reported, so it need not be trusted. */
 static bool
 node_replace_memory(void)
 {
+	/* A crash is no full stop, so it must not let the archive hold this member [archive-15]. */
+	uint32_t hold = atomic_load(&node.shm->positions->archive_hold);
 	ShmRepairs repairs;
 
 	memcpy(&repairs, node.shm->repairs, sizeof(repairs));
@@ -125,6 +129,8 @@ node_replace_memory(void)
 	node.shm = NULL;
 	if (!node_make_memory())
 		return false;
+	if (hold == ARCHIVE_HOLD_NONE)
+		atomic_store(&node.shm->positions->archive_hold, hold);
 	memcpy(node.shm->repairs, &repairs, offsetof(ShmRepairs, rewrite_wanted));
 	return true;
 }
@@ -363,6 +369,7 @@ notify_ready(void)
 /* Limit for the last checkpoint.  If it is not finished, the next start replays the log instead. */
 #define CHECKPOINT_LIMIT_S 30
 #define LEAVE_LIMIT_S 10
+#define SNAP_DB_LIMIT_S 600
 #define CERTIFICATES_LOOK_S 5
 
 static bool announced;            /* the service manager knows that the node is ready */
@@ -812,7 +819,8 @@ advance_stop(void)
 		if (children_count(PROC_RAFT) > 0 && !node_deadline_passed())
 			return;
 		(void) tell_all_to_leave();
-		node_enter(NODE_LEAVE, LEAVE_LIMIT_S * NS_PER_S);
+		node_enter(NODE_LEAVE,
+				   (config.snap_db_interval > 0 ? SNAP_DB_LIMIT_S : LEAVE_LIMIT_S) * NS_PER_S);
 	}
 }
 

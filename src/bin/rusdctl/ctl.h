@@ -160,14 +160,14 @@ extern const char *const offline_commands[];
 
 extern RunCommand run_activity, run_cancel, run_compaction, run_defrag, run_del, run_elect,
 	run_bootstrap, run_finish_upgrade, run_follow, run_force_new_cluster, run_member_declare,
-	run_get, run_hashkv, run_import, run_inspect, run_lock, run_locks, run_mirror, run_move_leader,
-	run_options, run_put, run_report, run_salvage, run_verify, run_terminate, run_txn,
-	run_undo_takeover, run_usage, run_watch;
+	run_get, run_hashkv, run_choose, run_import, run_inspect, run_lock, run_locks, run_mirror,
+	run_move_leader, run_options, run_put, run_report, run_salvage, run_verify, run_terminate,
+	run_txn, run_undo_takeover, run_usage, run_watch;
 extern Flag activity_flags[], cluster_flags[], compaction_flags[], defrag_flags[], delete_flags[],
 	bootstrap_flags[], member_declare_flags[], elect_flags[], follow_flags[], hashkv_flags[],
-	force_new_cluster_flags[], import_flags[], inspect_flags[], lock_flags[], mirror_flags[],
-	put_flags[], range_flags[], report_flags[], salvage_flags[], verify_flags[], txn_flags[],
-	undo_takeover_flags[], usage_flags[], watch_flags[];
+	force_new_cluster_flags[], choose_flags[], import_flags[], inspect_flags[], lock_flags[],
+	mirror_flags[], put_flags[], range_flags[], report_flags[], salvage_flags[], verify_flags[],
+	txn_flags[], undo_takeover_flags[], usage_flags[], watch_flags[];
 extern RunCommand run_recover, run_set_aside;
 extern Flag recover_flags[], set_aside_flags[];
 extern const Command alarm_group[], auth_group[], budget_group[], check_group[], completion_group[],

@@ -733,6 +733,11 @@ run_save(int argc, char **argv)
 const Command snapshot_group[] = {
 	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_save, save_flags,
 	 .details = "The file appears only once it is complete.  It always uses etcd's format."},
+	{"choose", "DIRECTORY", "Choose which history of an archive continues", run_choose,
+	 choose_flags,
+	 "Makes that history the newest: its members may start and archive, and restores use it.\n"
+	 "Stop any other cluster on this archive first.  No file is removed.",
+	 .offline = true},
 	{"status", "FILE", "Verify and summarize a snapshot file", snapshot_run_status,
 	 .details = "Reads and checks the whole file.", .offline = true},
 	{"restore", "[FILE]", "Create a data directory from a snapshot file", run_restore,

@@ -228,7 +228,7 @@ a_copy_that_hangs_is_given_up(void **state)
 {
 	Pair *pair = *state;
 	Node *node = &pair->source;
-	Sending sending = {0};
+	Sending sending = {.job = SEND_PARTS};
 	int ended;
 	pid_t pid;
 
@@ -236,7 +236,8 @@ a_copy_that_hangs_is_given_up(void **state)
 	my_shm = node->shm;
 	my_folder = "/"; /* where the command runs */
 	config.archive_command = "exec sleep 1000";
-	assert_true(sending_begin(&sending, "part", 0, 64000000));
+	sending_begin(&sending, (Destination){.view = &(ArchiveView){.pause_ns = 0}},
+				  &(ArchiveQueue){.bytes = 64000000}, 0);
 	pid = sending.pid;
 	assert_int_equal(sending_poll(&sending, UINT64_C(1239000000000)), SEND_RUNNING);
 	assert_int_equal(sending_poll(&sending, UINT64_C(1241000000000)), SEND_FAILED);

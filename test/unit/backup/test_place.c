@@ -19,18 +19,26 @@
 #include "base/port/clock.h"
 #include "base/port/fs.h"
 #include "etcdformat/bolt/digest.h"
+#include "etcdformat/bolt/format.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 #define HOUR 3600
 #define OWN_INDEX 100
 
 static char directory[] = "/tmp/rusd-place.XXXXXX";
-static char own_path[64]; /* the backup that waits for its copy */
+static char own_path[128]; /* the backup that waits for its copy */
 static char own_name[PART_NAME_BYTES];
 
 static HistoryIdentity own_identity;
 static char archive[64];
 static Destination own_place;
+static ArchiveView own_view;
+static MemberPosition own_position;
+
+static void
+read_position(MemberPosition *position)
+{
+	*position = own_position;
+}
 
 static void
 read_identity(HistoryIdentity *identity)
@@ -58,6 +66,7 @@ make_file(const char *path, int age)
 	uint8_t bytes[512 + 32] = {0};
 
 	assert_true(file >= 0);
+	memcpy(bytes + 16, &(uint32_t){BOLT_MAGIC}, sizeof(uint32_t));
 	digest_add(digest, bytes, 512);
 	digest_end(digest, bytes + 512);
 	assert_int_equal(write(file, bytes, sizeof(bytes)), sizeof(bytes));
@@ -77,17 +86,21 @@ set_up(void **state)
 	(void) state;
 	backup_name(own_name, OWN_INDEX);
 	own_identity = (HistoryIdentity){.history.id = 3, .is_member = true};
-	own_place = (Destination){.directory = archive,
+	own_view = (ArchiveView){.pause_ns = 0};
+	own_position = (MemberPosition){.applied = {2 * OWN_INDEX, 5}};
+	own_place = (Destination){.storage = storage_directory(archive),
+							  .view = &own_view,
+							  .staging = directory,
 							  .cluster_id = 1,
-							  .member_id = 2,
 							  .read_identity = read_identity,
-							  .index = OWN_INDEX,
-							  .term = 2,
+							  .read_position = read_position,
+							  .replay_bytes_max = UINT64_MAX,
 							  .interval_ns = 24 * HOUR * NS_PER_S};
+	own_place.storage.writer_id = 2;
 	memcpy(strchr(directory, '.') + 1, "XXXXXX", 6);
 	if (mkdtemp(directory) == NULL || mkdir(path_of(""), 0700) != 0)
 		return -1;
-	(void) snprintf(own_path, sizeof(own_path), "%s/waits", directory);
+	(void) snprintf(own_path, sizeof(own_path), "%s/%s", directory, own_name);
 	(void) snprintf(archive, sizeof(archive), "%s/archive", directory);
 	return 0;
 }
@@ -112,7 +125,8 @@ static bool
 copy_backup(bool is_wanted)
 {
 	own_place.is_wanted = is_wanted;
-	return destination_copy(&own_place, own_path, own_name) == SEND_DONE;
+	own_place.file = own_name;
+	return destination_copy_backup(&own_place, OWN_INDEX) == SEND_DONE;
 }
 
 typedef struct Case
@@ -141,8 +155,9 @@ one_of_several_backups_is_stored(void **state)
 		{.index = 110, .age = 40 * HOUR, .own_age = 50 * HOUR, .succeeds = true},
 		{.index = 90, .age = 40 * HOUR, .own_age = HOUR, .succeeds = true, .is_stored = true},
 		/* The cluster was restored to an earlier state. */
-		{.index = 110, .age = 40 * HOUR},
-		{.index = 110, .age = 40 * HOUR, .is_wanted = true},
+		{.index = 210, .age = HOUR},
+		{.index = 210, .age = 40 * HOUR},
+		{.index = 210, .age = 40 * HOUR, .is_wanted = true},
 		/* The clock was wrong. */
 		{.index = 90, .age = -HOUR, .succeeds = true, .is_stored = true},
 	};
@@ -153,6 +168,7 @@ one_of_several_backups_is_stored(void **state)
 		const Case *now = &cases[i];
 		char other[PART_NAME_BYTES];
 
+		own_view = (ArchiveView){.pause_ns = 0};
 		backup_name(other, now->index);
 		make_file(path_of(other), now->age);
 		make_file(own_path, now->own_age);
@@ -304,11 +320,28 @@ write_part(const char *path, PartBytes part)
 static SendResult
 copy_part(uint64_t first, uint64_t last, uint64_t fork)
 {
-	char name[PART_NAME_BYTES];
+	static char name[PART_NAME_BYTES];
+	char path[128];
+	SendResult result;
 
 	part_name(name, first, last);
-	write_part(own_path, part_make_behind(own_place.cluster_id, first, last, fork, 0));
-	return destination_copy(&own_place, own_path, name);
+	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
+	write_part(path, part_make_behind(own_place.cluster_id, first, last, fork, 0));
+	own_place.file = name;
+	own_place.sent_index = first - 1;
+	result = destination_copy_parts(&own_place,
+									&(ArchivedFile){.first_index = first, .last_index = last}, 1);
+	own_place.sent_index = last;
+	assert_int_equal(unlink(path), 0);
+	return result;
+}
+
+static bool
+has_gap(void)
+{
+	own_place.file = NULL;
+	assert_int_equal(destination_check(&own_place), SEND_DONE);
+	return own_view.chain.has_gap;
 }
 
 static void
@@ -321,8 +354,7 @@ a_copy_with_the_same_ids_is_refused(void **state)
 	assert_int_equal(copy_part(21, 40, 35), SEND_FOREIGN);
 	assert_true(is_there("refused-0000000000000001"));
 	/* Its backups are refused too. */
-	own_place.index = 27;
-	own_place.term = 1;
+	own_position.applied = (LogPoint){34, 1};
 	assert_false(copy_backup(true));
 	assert_int_equal(destination_check(&own_place), SEND_FOREIGN);
 }
@@ -356,14 +388,72 @@ static void
 a_gap_is_found(void **state)
 {
 	(void) state;
-	assert_int_equal(destination_check(&own_place), SEND_GAP);
+	assert_true(has_gap());
 	make_file(path_of(backup_at(5)), 0);
 	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
-	assert_int_equal(destination_check(&own_place), SEND_DONE);
+	assert_false(has_gap());
 	assert_int_equal(copy_part(12, 20, UINT64_MAX), SEND_DONE);
-	assert_int_equal(destination_check(&own_place), SEND_GAP);
+	assert_true(has_gap());
+	assert_int_equal(own_view.chain.reach, 10);
 	make_file(path_of(backup_at(11)), 0);
-	assert_int_equal(destination_check(&own_place), SEND_DONE);
+	assert_false(has_gap());
+	assert_int_equal(own_view.chain.reach, 20);
+	assert_int_equal(truncate(path_of("000000000000000c-0000000000000014.part"), 200), 0);
+	assert_true(has_gap());
+}
+
+static void
+an_archive_ahead_of_the_leader_is_refused(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(100, 110, 105), SEND_DONE);
+	own_view = (ArchiveView){.pause_ns = 0};
+	own_position = (MemberPosition){
+		.applied = {20, 1}, .last_index = 20, .election_term = 3, .has_leader = true};
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_UNDECIDED);
+	own_position.is_leader = true;
+	own_place.deposed_ns = UINT64_MAX;
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_UNDECIDED);
+	own_place.deposed_ns = 0;
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_FOREIGN);
+}
+
+static void
+a_backup_beyond_all_parts_is_not_trusted_at_startup(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
+	make_file(path_of(backup_at(12)), 1);
+	own_view = (ArchiveView){.pause_ns = 0};
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_DONE);
+	assert_true(has_gap());
+	make_file(own_path, 0);
+	assert_true(copy_backup(false));
+	assert_false(has_gap());
+}
+
+static void
+listing_and_expiry_are_bounded(void **state)
+{
+	const uint64_t count = 2 * ARCHIVED_PARTS_MAX + 10;
+	ArchivedFiles newest = {.prefers_newest = true}, left = {.count = 0};
+	char name[PART_NAME_BYTES];
+
+	(void) state;
+	for (uint64_t i = 1; i <= count; i++)
+	{
+		part_name(name, i, i);
+		assert_int_equal(mknod(path_of(name), S_IFREG | 0600, 0), 0);
+	}
+	make_file(path_of(backup_at(count - 2)), 0);
+	assert_true(archived_list(&own_place.storage, "", &newest));
+	assert_int_equal(newest.count, ARCHIVED_PARTS_MAX + 1);
+	assert_int_equal(archived_reach(&newest, count - ARCHIVED_PARTS_MAX), count);
+	assert_true(archived_expire(&own_place.storage, "", NS_PER_S, 1));
+	assert_true(archived_list(&own_place.storage, "", &left));
+	assert_int_equal(left.count, 4);
+	free(newest.files);
+	free(left.files);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -372,10 +462,17 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(one_of_several_backups_is_stored),    TEST(a_later_backup_may_arrive_before_any_scan),
-		TEST(interrupted_copies_are_removed),      TEST(retention_keeps_the_recovery_window),
-		TEST(a_copy_with_the_same_ids_is_refused), TEST(a_directory_without_markers_is_examined),
-		TEST(a_member_without_a_history_id_waits), TEST(a_gap_is_found),
+		TEST(one_of_several_backups_is_stored),
+		TEST(a_later_backup_may_arrive_before_any_scan),
+		TEST(interrupted_copies_are_removed),
+		TEST(retention_keeps_the_recovery_window),
+		TEST(a_copy_with_the_same_ids_is_refused),
+		TEST(a_directory_without_markers_is_examined),
+		TEST(a_member_without_a_history_id_waits),
+		TEST(a_gap_is_found),
+		TEST(an_archive_ahead_of_the_leader_is_refused),
+		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
+		TEST(listing_and_expiry_are_bounded),
 	};
 
 	return cmocka_run_group_tests_name("place", tests, NULL, NULL);

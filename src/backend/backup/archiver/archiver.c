@@ -1,6 +1,6 @@
 /*
  * archiver.c
- *	  The archiver: queues and copies WAL parts and backups, and discards some if copies fail.
+ *	  The archiver: its main loop, its conditions and its shutdown.
  *
  * src/backend/backup/archiver/archiver.c
  */
@@ -8,12 +8,10 @@
 
 #include <unistd.h>
 
-#include "archiver_int.h"
 #include "base/activity/metrics.h"
 #include "base/format/entry.h"
 #include "base/format/part.h"
 #include "base/ipc/condition.h"
-#include "base/ipc/control.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/process.h"
@@ -22,10 +20,9 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
-#include "bootstrap/datadir/snapdb.h"
+#include "lanes_int.h"
 #include "storage/wal/recovery.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /* The longest sleep while a child copies a file, and otherwise. */
 #define POLL_MS 50
 #define IDLE_MS 1000
@@ -33,299 +30,21 @@
 #define STOP_LIMIT_NS (8 * NS_PER_S)
 /* The WAL counts as drained after this many consecutive parts_step() calls without an entry. */
 #define IDLE_STEPS_AT_END 3
-/* Retry delays after a failure to write a part, and after repeated backup failures. */
+/* The retry delay after a failure to write a part. */
 #define PART_PAUSE_NS (5 * NS_PER_S)
-#define BACKUP_PAUSE_NS (60 * NS_PER_S)
-/* After a file is discarded, the walwriter needs this long to notice the free space. */
-#define DISCARD_PAUSE_NS (2 * NS_PER_S)
-/* By then NTP has set a wrong clock, if there is NTP. */
-#define NTP_NS (3600 * NS_PER_S)
 /*
  * A leader that archives writes a POINT after each second with writes.  Entries without a POINT for
  * this long mean that it does not archive.
  */
 #define POINT_LIMIT_NS (10 * NS_PER_S)
-/* The longest time between two checks of the archive. */
-#define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
-/* Requests cost money, so --archive-remote is checked only after this many --archive-timeouts. */
-#define REMOTE_CHECK_TIMEOUTS 12
 /* The archive is behind if a write waits this much longer than --archive-timeout. */
 #define BEHIND_GRACE_NS (20 * NS_PER_S)
 /* Parts wait while a backup is copied.  This allows for 10 MB/s. */
 #define BEHIND_BYTE_NS 100
 
-/* Each fails on its own, so that a part that is copied does not hide a backup that is not. */
-typedef enum Task
-{
-	TASK_LIST,
-	TASK_MAKE_PART,
-	TASK_TAKE_BACKUP,
-	TASK_COPY_PART,
-	TASK_COPY_BACKUP,
-	TASK_CHECK,
-	TASK_SNAP_DB,
-	TASK_COUNT
-} Task;
+static Archiver the_archiver;
 
-typedef struct Archiver
-{
-	PageAccess access;
-	Parts *parts;
-	ArchiveQueue queue;
-	Sending sending;
-	uint64_t reported_bytes; /* the current value of GAUGE_ARCHIVE_WAITING */
-	uint64_t backup_ns;      /* when the last backup was taken, by the wall clock */
-	uint64_t since_ns;       /* the same by the monotonic clock, or when this process began */
-	uint64_t parts_at_ns;    /* when to try to make parts again, by the monotonic clock */
-	uint64_t backup_at_ns;
-	uint64_t discard_at_ns;
-	uint64_t unmarked;    /* the last value of parts_unmarked() */
-	uint64_t unmarked_ns; /* when `unmarked` last changed */
-	bool warned_leader;
-	bool has_taken_backup;    /* since this process began */
-	uint32_t backup_failures; /* consecutive */
-	bool fails[TASK_COUNT];   /* the last attempt has failed */
-	uint64_t check_at_ns;
-	bool saw_gap; /* in the last check */
-	/* The parts that began before backlog_index were waiting at backlog_ns. */
-	uint64_t backlog_index;
-	uint64_t backlog_ns;
-	uint64_t snap_db_at_ns;    /* when member/snap/db may be written again */
-	uint32_t snap_db_failures; /* consecutive */
-} Archiver;
-
-static uint64_t
-archiver_now_ns(void)
-{
-	return clock_os.monotonic_ns(&clock_os);
-}
-
-/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
-static void
-archiver_fail(const char *message, Status status)
-{
-	count(my_area, COUNTER_ARCHIVE_FAILED, 1);
-	log_warn(message, LOG_TEXT("error", status_text(status)));
-}
-
-/* ---- the queue of files to copy ---- */
-
-static void
-scan_queue(Archiver *archiver)
-{
-	Status status = archive_queue_scan(my_fs, &archiver->queue);
-
-	archiver->fails[TASK_LIST] = status != RUSD_OK;
-	if (status != RUSD_OK)
-		archiver_fail("could not read the archive staging directory", status);
-	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
-			  (int64_t) (archiver->queue.bytes - archiver->reported_bytes));
-	archiver->reported_bytes = archiver->queue.bytes;
-}
-
-static bool
-must_discard(const Archiver *archiver)
-{
-	/*
-	 * Successful copies drain the queue, so files are discarded only while copies fail.  On a full
-	 * disk, a very slow copy counts as a failure.
-	 */
-	bool is_full = shm_disk_is_full(my_shm) && archiver_now_ns() >= archiver->discard_at_ns;
-
-	if (archiver->queue.files == 0)
-		return false;
-	if (archiver->sending.failures == 0)
-		return is_full && sending_is_slow(&archiver->sending, archiver_now_ns());
-	/* A backup can exceed any limit that suits the quota.  One failed copy must not cause a gap. */
-	return is_full || archiver->queue.part_bytes > (uint64_t) config.archive_keep_size;
-}
-
-/*
- * Requests a backup because a restore from an older one would stop at a gap in the archive.  The
- * request is stored in a file, so it survives a restart.
- */
-static void
-request_backup(Archiver *archiver)
-{
-	archiver->backup_ns = BACKUP_IS_REQUESTED;
-	backup_time_save(my_fs, BACKUP_IS_REQUESTED);
-}
-
-static void
-discard_excess(Archiver *archiver)
-{
-	while (must_discard(archiver) && !stop_requested)
-	{
-		char name[QUEUE_NAME_BYTES];
-
-		/* Without failures, only the slow copy blocks the queue. */
-		(void) snprintf(name, sizeof(name), "%s",
-						archiver->sending.failures == 0 && *archiver->sending.name != '\0'
-							? archiver->sending.name
-							: archiver->queue.oldest);
-		if (strcmp(name, archiver->sending.name) == 0)
-			sending_stop(&archiver->sending);
-		log_error("discarding a file that was not archived: too many files are awaiting archiving",
-				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes),
-				  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
-		count(my_area, COUNTER_ARCHIVE_LOST, 1);
-		archiver->discard_at_ns = archiver_now_ns() + DISCARD_PAUSE_NS;
-		request_backup(archiver);
-		if (archive_queue_remove(my_fs, name) != RUSD_OK)
-			return;
-		scan_queue(archiver);
-	}
-}
-
-/* ---- copies ---- */
-
-static bool
-is_remote(void)
-{
-	return *config.archive_remote != '\0';
-}
-
-static bool
-remote_is_checked(const Sending *sending)
-{
-	return sending->remote.history_id != 0 && sending->remote.history_id == sending->history_id;
-}
-
-static bool
-lacks_first_backup(const Archiver *archiver)
-{
-	return remote_is_checked(&archiver->sending) && !archiver->sending.remote.has_backup;
-}
-
-/*
- * [archive-11]  Parts without a backup cannot be restored, and would prevent an automatic restore of
- * the previous history.  If the backup fails, that is what they should do.
- */
-static bool
-defers_parts(const Archiver *archiver)
-{
-	return lacks_first_backup(archiver) && !archiver->fails[TASK_TAKE_BACKUP] &&
-		   !archiver->fails[TASK_COPY_BACKUP];
-}
-
-static bool
-has_file_to_send(const Archiver *archiver)
-{
-	return defers_parts(archiver) ? archiver->queue.has_backup : archiver->queue.files > 0;
-}
-
-static void
-on_copy_done(Archiver *archiver)
-{
-	uint64_t index;
-
-	count(my_area, COUNTER_ARCHIVED, 1);
-	if (backup_parse(archiver->sending.name, &index))
-	{
-		/*
-		 * A requested backup closes the gap only once it is copied.  A newer request may stand for
-		 * a newer gap, and so may any request found after a restart.
-		 */
-		if (archiver->sending.is_wanted && archiver->backup_ns != BACKUP_IS_REQUESTED)
-			backup_time_save(my_fs, archiver->backup_ns);
-		archiver->sending.is_wanted = false;
-		archiver->backlog_index = 0;
-	}
-	if (*config.archive_dir != '\0' && !archive_claim_exists(my_fs, archiver->sending.history_id))
-		archive_claim_save(my_fs, archiver->sending.history_id);
-	if (archive_queue_remove(my_fs, archiver->sending.name) != RUSD_OK)
-		log_warn("could not remove an archived file: it will be archived again",
-				 LOG_TEXT("file", archiver->sending.name));
-	scan_queue(archiver);
-}
-
-/*
- * Parts go before backups during shutdown, because a backup is slow, and after a failure, because
- * the destination may have space only for a part.
- */
-static const char *
-next_file(const Archiver *archiver)
-{
-	const ArchiveQueue *queue = &archiver->queue;
-	bool parts_first = stop_requested || archiver->sending.failures > 0;
-
-	if (defers_parts(archiver))
-		return queue->backup;
-	return parts_first && queue->oldest_part[0] != '\0' ? queue->oldest_part : queue->oldest;
-}
-
-static bool
-needs_backup(const Archiver *archiver)
-{
-	return archiver->backup_ns == BACKUP_IS_REQUESTED || archiver->sending.is_wanted;
-}
-
-/* Another member may be about to fill a gap, so only one that two checks have seen counts. */
-static void
-on_check_done(Archiver *archiver, bool has_gap)
-{
-	uint64_t pause_ns =
-		(uint64_t) config.archive_timeout * (is_remote() ? REMOTE_CHECK_TIMEOUTS : 1);
-
-	if (has_gap && archiver->saw_gap && !needs_backup(archiver))
-	{
-		log_warn("the archive lacks a backup or WAL parts: taking a backup");
-		request_backup(archiver);
-	}
-	archiver->saw_gap = has_gap && !needs_backup(archiver);
-	archiver->check_at_ns = archiver_now_ns() + Min(pause_ns, CHECK_INTERVAL_MAX_NS);
-}
-
-/* The archive is also checked while no file waits, so that a fault shows before it is needed. */
-static bool
-begin_sending(Archiver *archiver)
-{
-	uint64_t now_ns = archiver_now_ns();
-
-	if (now_ns < archiver->sending.retry_ns)
-		return false;
-	/* The upload of a part checks nothing, so a backlog must not postpone the check. */
-	if (is_remote() && (!remote_is_checked(&archiver->sending) ||
-						(now_ns >= archiver->check_at_ns && !stop_requested)))
-		return sending_begin(&archiver->sending, "", now_ns, 0);
-	if (has_file_to_send(archiver))
-		return sending_begin(&archiver->sending, next_file(archiver), now_ns,
-							 archiver->queue.bytes);
-	return *config.archive_command == '\0' && now_ns >= archiver->check_at_ns &&
-		   sending_begin(&archiver->sending, "", now_ns, 0);
-}
-
-static bool
-send_files(Archiver *archiver)
-{
-	Sending *sending = &archiver->sending;
-	uint64_t index;
-	SendResult result;
-	Task task;
-
-	if (sending->pid == 0 && !begin_sending(archiver))
-		return false;
-	result = sending_poll(sending, archiver_now_ns());
-	if (result == SEND_RUNNING || result == SEND_UNDECIDED)
-		return false;
-	task = *sending->name == '\0'                ? TASK_CHECK
-		   : backup_parse(sending->name, &index) ? TASK_COPY_BACKUP
-												 : TASK_COPY_PART;
-	archiver->fails[task] = result == SEND_FAILED;
-	if (result == SEND_FAILED || result == SEND_FOREIGN)
-	{
-		count(my_area, COUNTER_ARCHIVE_FAILED, 1);
-		return false;
-	}
-	archiver->fails[TASK_CHECK] = false;
-	if (task == TASK_CHECK)
-		on_check_done(archiver, result == SEND_GAP);
-	else
-		on_copy_done(archiver);
-	return true;
-}
-
-/* ---- parts and backups ---- */
+/* ---- parts ---- */
 
 static bool
 archiver_make_parts(Archiver *archiver)
@@ -333,19 +52,21 @@ archiver_make_parts(Archiver *archiver)
 	bool finished;
 	Status status;
 
-	if (archiver_now_ns() < archiver->parts_at_ns)
+	/* Parts that could only wait must not take the space of a backup. */
+	if (archiver_now_ns() < archiver->parts_at_ns ||
+		(archiver->schedule.is_taking && archiver->queue.part_count > 0))
 		return false;
 	status = parts_step(archiver->parts, &finished);
-	archiver->fails[TASK_MAKE_PART] = status != RUSD_OK && status != RUSD_AGAIN;
-	if (archiver->fails[TASK_MAKE_PART])
+	archiver->part_fails = status != RUSD_OK && status != RUSD_AGAIN;
+	if (archiver->part_fails)
 	{
 		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
 		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
 	}
 	if (parts_take_gap(archiver->parts))
-		request_backup(archiver);
+		schedule_request(&archiver->schedule);
 	if (finished)
-		scan_queue(archiver);
+		lanes_scan_queue(archiver);
 	if (status == RUSD_OK)
 	{
 		/* Warn once if the leader does not archive. */
@@ -376,125 +97,16 @@ has_lost_wal(void)
 		   my_shm->recovered->state.floor.term != 0;
 }
 
-static bool
-backup_is_due(const Archiver *archiver, uint64_t wall_ns)
-{
-	uint64_t last_ns = archiver->backup_ns;
-	ControlState control;
-
-	/* Before that the applier may not have opened the store. */
-	shm_control_read(my_shm, &control);
-	if (!control.ready)
-		return false;
-	/* A gap arises without an operator, so it is closed without one too. */
-	if (config.backup_interval == 0 && last_ns != BACKUP_IS_REQUESTED &&
-		!lacks_first_backup(archiver))
-		return false;
-	if (archiver_now_ns() < archiver->backup_at_ns || archiver->queue.has_backup ||
-		atomic_load_explicit(&my_shm->positions->applied_index, memory_order_relaxed) == 0)
-		return false;
-	if (lacks_first_backup(archiver))
-		return true;
-	if (last_ns == BACKUP_IS_REQUESTED)
-		return archiver->queue.files == 0;
-	/* A clock that is set forward must not bring a backup forward, which would expire another. */
-	if (archiver->has_taken_backup &&
-		archiver_now_ns() - archiver->since_ns < (uint64_t) config.backup_interval)
-		return false;
-	/*
-	 * If the last backup lies in the future, its age is not known.  Often that is so only until NTP
-	 * has set the clock.
-	 */
-	if (last_ns > wall_ns)
-		return archiver_now_ns() - archiver->since_ns >=
-			   Min((uint64_t) config.backup_interval, NTP_NS);
-	return wall_ns - last_ns >= (uint64_t) config.backup_interval;
-}
-
-static void
-take_backup(Archiver *archiver)
-{
-	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
-	uint64_t began_ns = archiver_now_ns();
-	Status status;
-
-	if (!backup_is_due(archiver, wall_ns))
-		return;
-	status = backup_take(&archiver->access, my_fs, false);
-	archiver->backup_failures = status == RUSD_OK ? 0 : archiver->backup_failures + 1;
-	/* A Raft snapshot or a burst of writes may interrupt one backup of a healthy member. */
-	archiver->fails[TASK_TAKE_BACKUP] =
-		archiver->backup_failures > (status == RUSD_SNAPSHOT_ENDED || status == RUSD_AGAIN ? 1 : 0);
-	if (status != RUSD_OK)
-	{
-		archiver->backup_at_ns =
-			archiver_now_ns() + (archiver->backup_failures == 1 ? PART_PAUSE_NS : BACKUP_PAUSE_NS);
-		if (!stop_requested)
-			archiver_fail("could not take a backup: retrying later", status);
-		return;
-	}
-	archiver->sending.is_wanted |= archiver->backup_ns == BACKUP_IS_REQUESTED;
-	archiver->backup_ns = wall_ns;
-	archiver->since_ns = began_ns;
-	archiver->has_taken_backup = true;
-	/* If the backup is lost before it is copied, another one is still wanted. */
-	if (!archiver->sending.is_wanted)
-		backup_time_save(my_fs, wall_ns);
-	scan_queue(archiver);
-}
-
-/*
- * [archive-9]  Until the member is ready, it may be replaying entries that the file already has, or
- * be waiting for its first snapshot.
- */
-static void
-refresh_snap_db(Archiver *archiver)
-{
-	uint64_t interval_ns = (uint64_t) config.snap_db_interval;
-	uint64_t written, pause_ns;
-	ControlState control;
-	RootState root;
-	SnapDbKind kind;
-	Status status;
-
-	if (interval_ns == 0 || archiver_now_ns() < archiver->snap_db_at_ns)
-		return;
-	shm_control_read(my_shm, &control);
-	shm_root_read(my_shm, &root);
-	kind = snapdb_examine(my_fs, &written);
-	if (kind == SNAPDB_OWN &&
-		(root.applied_index == written || (root.applied_index < written && !control.ready)))
-	{
-		archiver->fails[TASK_SNAP_DB] = false;
-		return;
-	}
-	status = kind == SNAPDB_FOREIGN ? RUSD_INVALID : backup_take(&archiver->access, my_fs, true);
-	archiver->snap_db_failures = status == RUSD_OK ? 0 : archiver->snap_db_failures + 1;
-	archiver->fails[TASK_SNAP_DB] = archiver->snap_db_failures >
-									(status == RUSD_SNAPSHOT_ENDED || status == RUSD_AGAIN ? 1 : 0);
-	if (status == RUSD_OK)
-		pause_ns = control.ready ? interval_ns : PART_PAUSE_NS;
-	else
-		pause_ns = archiver->snap_db_failures == 1 ? PART_PAUSE_NS : BACKUP_PAUSE_NS;
-	archiver->snap_db_at_ns = archiver_now_ns() + Min(pause_ns, interval_ns);
-	if (kind == SNAPDB_FOREIGN)
-		log_warn("cannot refresh member/snap/db, which rusd did not write: move it away while the "
-				 "member runs");
-	else if (status != RUSD_OK && !stop_requested)
-		archiver_fail("could not refresh member/snap/db: retrying later", status);
-}
-
 /* ---- conditions ---- */
 
 /* Returns for how long a part has been waiting, at least.  The time is monotonic, unlike a file's. */
 static uint64_t
 backlog_age_ns(Archiver *archiver, uint64_t now_ns)
 {
-	uint64_t first, last;
-
-	if (!part_parse(archiver->queue.oldest_part, &first, &last))
+	if (archiver->queue.part_count == 0)
 		return 0;
-	if (first >= archiver->backlog_index)
+	if (archiver->queue.parts[0].first_index >= archiver->backlog_index ||
+		(archiver->view.is_shared && archiver_is_remote() && now_ns < archiver->defer_until_ns))
 	{
 		archiver->backlog_index = archiver->queue.next_index;
 		archiver->backlog_ns = now_ns;
@@ -508,9 +120,13 @@ is_behind(Archiver *archiver)
 	uint64_t now_ns = archiver_now_ns();
 	uint64_t limit_ns = (uint64_t) config.archive_timeout + BEHIND_GRACE_NS +
 						(archiver->queue.has_backup ? archiver->queue.bytes * BEHIND_BYTE_NS : 0);
-	const Sending *sending = &archiver->sending;
+	const Sending *sending = &archiver->lanes[LANE_MAIN];
 
-	return backlog_age_ns(archiver, now_ns) > limit_ns || needs_backup(archiver) ||
+	return backlog_age_ns(archiver, now_ns) > limit_ns ||
+		   schedule_is_pending(&archiver->schedule) || archiver->gap_checks > 1 ||
+		   (archiver->view.chain.has_gap && archiver->archived.index != 0) ||
+		   (archiver->lanes[LANE_BACKUP].pid != 0 &&
+			now_ns - archiver->lanes[LANE_BACKUP].began_ns > limit_ns) ||
 		   (sending->pid != 0 && now_ns - sending->began_ns > limit_ns) ||
 		   (archiver->unmarked != 0 && now_ns - archiver->unmarked_ns > limit_ns);
 }
@@ -531,37 +147,60 @@ set_gauge(Gauge gauge, uint64_t value)
 	atomic_store_explicit(&my_area->gauges[gauge], value, memory_order_relaxed);
 }
 
-/* Timestamps instead of ages, so that an alert also fires if this process is stalled. */
+/* [archive-13]  Timestamps instead of ages, so that an alert also fires if this process is stalled. */
 static void
-publish_remote(const Archiver *archiver, bool is_healthy)
+publish_archived(Archiver *archiver, bool is_healthy)
 {
-	const RemoteState *remote = &archiver->sending.remote;
+	const ArchiveView *view = &archiver->view;
+	const Chain *chain = &view->chain;
+	const MemberPosition *own = &archiver->own;
+	RecoveryPoint *archived = &archiver->archived;
+	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
+	bool restores = chain->is_own && chain->reach != 0 && !chain->has_gap && !view->is_superseded &&
+					!view->was_refused;
 
-	if (is_healthy && remote->has_backup)
-		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
-	set_gauge(GAUGE_REHEARSAL_TIME, remote->rehearsal_ns / NS_PER_S);
-	set_gauge(GAUGE_REHEARSAL_FAILED, remote->rehearsal_failed);
+	if (restores && own->has_leader && chain->base.last_index <= own->applied.index &&
+		own->applied.index <= chain->reach)
+		*archived = (RecoveryPoint){own->applied.index, own->revision, wall_ns / 1000000};
+	else if (restores && chain->point.index > archived->index)
+		*archived = chain->point;
+	restores &= archived->index <= chain->reach;
+	set_gauge(GAUGE_ARCHIVE_REVISION, restores ? (uint64_t) archived->revision : 0);
+	set_gauge(GAUGE_ARCHIVE_REVISION_TIME, restores ? archived->wall_ms / 1000 : 0);
+	if (is_healthy && restores && archiver_is_remote())
+		set_gauge(GAUGE_ARCHIVE_CURRENT, wall_ns / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_TIME, view->rehearsal_ns / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_FAILED, view->rehearsal_failed);
 }
 
 /* [archive-8] */
 static void
 update_conditions(Archiver *archiver)
 {
-	bool is_failing =
-		archiver->sending.remote.is_superseded || archiver->sending.remote.was_refused;
-	bool is_late = is_behind(archiver);
+	const Schedule *schedule = &archiver->schedule;
+	bool is_failing = (archiver->view.is_superseded && !archiver_is_held()) ||
+					  archiver->view.was_refused || archiver->scan_fails || archiver->part_fails ||
+					  schedule->backup_fails || schedule->snap_db_fails;
+	bool is_late = !archiver->is_foreign && !archiver_is_held() && is_behind(archiver);
 
 	/* A file that was discarded will not be copied any more. */
-	archiver->fails[TASK_COPY_PART] &= archiver->queue.oldest_part[0] != '\0';
-	archiver->fails[TASK_COPY_BACKUP] &= archiver->queue.has_backup;
-	for (int task = 0; task < TASK_COUNT; task++)
-		is_failing |= archiver->fails[task];
-	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->sending.is_foreign);
+	archiver->fails[SEND_PARTS] &= archiver->queue.part_count > 0;
+	archiver->fails[SEND_BACKUP] &= archiver->queue.has_backup;
+	archiver->fails[SEND_HEARTBEAT] &= !lanes_defer(archiver);
+	for (SendJob job = SEND_CHECK; job < SEND_JOB_COUNT; job++)
+		is_failing |= archiver->fails[job];
+	(void) set_condition(CONDITION_SUPERSEDED,
+						 atomic_load(&my_shm->positions->archive_hold) == ARCHIVE_HOLD_SUPERSEDED);
+	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->is_foreign);
 	(void) set_condition(CONDITION_ARCHIVE_FAILING, is_failing);
-	publish_remote(archiver, !is_failing && !is_late && !archiver->sending.is_foreign);
+	publish_archived(archiver, !is_failing && !is_late);
 	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_late))
-		log_warn("the archive is behind", LOG_BOOL("needs-backup", needs_backup(archiver)),
-				 LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
+		log_warn(
+			"the archive is behind",
+			LOG_BOOL("needs-backup", schedule_is_pending(schedule) || archiver->view.chain.has_gap),
+			LOG_INTEGER("last-archived-revision", archiver->archived.revision),
+			LOG_INTEGER("revision", archiver->own.revision),
+			LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
 }
 
 /* ---- shutdown ---- */
@@ -583,29 +222,43 @@ make_last_parts(const Archiver *archiver, uint64_t end_ns)
 	return parts_finish(archiver->parts);
 }
 
+static bool
+can_drain(const Archiver *archiver)
+{
+	const ArchiveQueue *queue = &archiver->queue;
+
+	if (archiver_is_held() || archiver->lanes[LANE_MAIN].failures > 0 ||
+		(archiver->view.watch.since_ns != 0 && !archiver->view.is_located))
+		return false;
+	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
+		   (queue->part_count > 0 && (!lanes_await_backup(archiver) || archiver->outdated_ns != 0));
+}
+
 /* Drains the queue at shutdown.  Any remaining files are copied after the next start. */
 static void
 archiver_finish(Archiver *archiver)
 {
 	uint64_t end_ns = archiver_now_ns() + STOP_LIMIT_NS;
-	Sending *sending = &archiver->sending;
 	Status status = make_last_parts(archiver, end_ns);
-	uint64_t first, last;
 
 	if (status != RUSD_OK)
 		archiver_fail("could not prepare the last WAL part for archiving", status);
-	scan_queue(archiver);
-	if (!part_parse(sending->name, &first, &last))
-		sending_stop(sending);
-	sending->retry_ns = 0;
-	sending->failures = 0;
-	while (has_file_to_send(archiver) && sending->failures == 0 && archiver_now_ns() < end_ns)
+	lanes_scan_queue(archiver);
+	if (archiver->lanes[LANE_MAIN].job != SEND_PARTS)
+		sending_stop(&archiver->lanes[LANE_MAIN]);
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+	{
+		archiver->lanes[lane].retry_ns = 0;
+		archiver->lanes[lane].failures = 0;
+	}
+	while (can_drain(archiver) && archiver_now_ns() < end_ns)
 	{
 		latch_reset(my_latch);
-		if (!send_files(archiver))
+		if (!lanes_run(archiver))
 			(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_ARCHIVER_MAIN);
 	}
-	sending_stop(sending);
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		sending_stop(&archiver->lanes[lane]);
 	if (archiver->queue.files > 0)
 		log_warn(
 			"shutting down before all files are archived: archiving resumes at the next startup",
@@ -622,51 +275,75 @@ archiver_begin(Archiver *archiver)
 
 	if (status != RUSD_OK)
 		return status;
-	if (is_remote())
+	if (archiver_is_remote())
 	{
 		/* The member may have joined a cluster in the middle of a restore. */
 		(void) staging_remove(my_folder, DATADIR_RECOVERING);
 		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
 	}
-	scan_queue(archiver);
-	archiver->backup_ns = backup_time_load(my_fs);
-	archiver->since_ns = archiver_now_ns();
-	archiver->sending.is_wanted = archiver->backup_ns == BACKUP_IS_REQUESTED;
+	lanes_scan_queue(archiver);
+	schedule_begin(&archiver->schedule);
 	/* Without an earlier part, no index would reveal the gap. */
 	if (archiver->queue.next_index == 0 && has_lost_wal())
-		request_backup(archiver);
+		schedule_request(&archiver->schedule);
 	return parts_create(my_shm, my_fs, archiver->queue.next_index, &archiver->parts);
 }
 
-/* The whole job of this process if there is no archive. */
-does_not_return static void
-keep_snap_db(Archiver *archiver)
+/* Everything but taking backups. */
+static bool
+archiver_step(Archiver *archiver)
 {
-	while (!stop_requested)
+	bool made_progress;
+
+	if (!config_archives())
 	{
-		latch_reset(my_latch);
-		refresh_snap_db(archiver);
-		(void) set_condition(CONDITION_ARCHIVE_FAILING, archiver->fails[TASK_SNAP_DB]);
-		if (!stop_requested)
-			(void) latch_wait(my_latch, IDLE_MS, WAIT_EVENT_ARCHIVER_MAIN);
+		(void) set_condition(CONDITION_ARCHIVE_FAILING, archiver->schedule.snap_db_fails);
+		return false;
 	}
-	_exit(0);
+	if (archiver->scan_fails)
+		lanes_scan_queue(archiver);
+	made_progress = archiver_make_parts(archiver);
+	lanes_discard_excess(archiver);
+	made_progress |= lanes_run(archiver);
+	update_conditions(archiver);
+	archiver->step_ns = archiver_now_ns();
+	return made_progress;
+}
+
+/* Parts and heartbeats go on during a backup. */
+static bool
+archiver_pause(void)
+{
+	if (stop_requested)
+		return the_archiver.is_finishing;
+	if (archiver_now_ns() - the_archiver.step_ns >= POLL_MS * UINT64_C(1000000))
+		(void) archiver_step(&the_archiver);
+	return true;
+}
+
+static bool
+backup_is_urgent(const Archiver *archiver)
+{
+	return archiver->outdated_ns == 0 &&
+		   (lanes_lack_first_backup(archiver) ||
+			((archiver_is_remote() || config.backup_interval != 0) && archiver->view.chain.is_own &&
+			 !lanes_defer(archiver) && chain_is_long(&archiver->view.chain, config_quota())));
 }
 
 does_not_return void
 archiver_main(void)
 {
-	static Archiver archiver;
+	Archiver *archiver = &the_archiver;
+	Schedule *schedule = &archiver->schedule;
 	Status status;
 
 	/* rclone would inherit the low priority, and a busy machine would starve each upload. */
-	if (!is_remote())
+	if (!archiver_is_remote())
 		process_yields();
-	archiver.access =
+	schedule->access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
-	if (!config_archives())
-		keep_snap_db(&archiver);
-	status = archiver_begin(&archiver);
+	schedule->pause = archiver_pause;
+	status = config_archives() ? archiver_begin(archiver) : RUSD_OK;
 	if (status != RUSD_OK)
 	{
 		archiver_fail("could not start the archiver", status);
@@ -674,21 +351,25 @@ archiver_main(void)
 	}
 	while (!stop_requested)
 	{
-		bool made_progress;
-
 		latch_reset(my_latch);
-		if (archiver.fails[TASK_LIST])
-			scan_queue(&archiver);
-		made_progress = archiver_make_parts(&archiver);
-		refresh_snap_db(&archiver);
-		take_backup(&archiver);
-		discard_excess(&archiver);
-		made_progress |= send_files(&archiver);
-		update_conditions(&archiver);
-		if (!made_progress && !stop_requested)
-			(void) latch_wait(my_latch, archiver.sending.pid != 0 ? POLL_MS : IDLE_MS,
+		schedule_refresh_snap_db(schedule);
+		if (config_archives() &&
+			schedule_take_backup(schedule, &archiver->queue, backup_is_urgent(archiver)))
+			lanes_scan_queue(archiver);
+		if (!archiver_step(archiver) && !stop_requested)
+			(void) latch_wait(my_latch,
+							  lanes_are_busy(archiver) ||
+									  atomic_load(&my_shm->positions->archive_hold) ==
+										  ARCHIVE_HOLD_CHECKING
+								  ? POLL_MS
+								  : IDLE_MS,
 							  WAIT_EVENT_ARCHIVER_MAIN);
 	}
-	archiver_finish(&archiver);
+	if (config_archives())
+		archiver_finish(archiver);
+	/* Runbooks copy the file of a stopped member. */
+	archiver->is_finishing = true;
+	schedule->snap_db_at_ns = 0;
+	schedule_refresh_snap_db(schedule);
 	_exit(0);
 }

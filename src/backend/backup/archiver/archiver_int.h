@@ -10,10 +10,14 @@
 #include "backup/archiver/archiver.h"
 #include "backup/catalog/catalog.h"
 #include "base/ipc/shmem.h"
+#include "base/port/clock.h"
 #include "base/port/fs.h"
 #include "replication/history/identity.h"
 #include "storage/pagecache/page.h"
 
+#define NS_PER_S UINT64_C(1000000000)
+/* One copy takes at most this many parts. */
+#define BATCH_PARTS_MAX 64
 /* The longest file name in archive/, including its NUL. */
 #define QUEUE_NAME_BYTES 48
 
@@ -38,6 +42,8 @@ extern uint64_t parts_unmarked(const Parts *parts);
 extern Status parts_finish(Parts *parts);
 /* Were entries skipped since the previous call, because the WAL no longer had them? */
 extern bool parts_take_gap(Parts *parts);
+
+/* ---- backup.c ---- */
 /* The space that a backup must leave free on the data disk, so that the WAL can still grow. */
 static inline uint64_t
 backup_reserve_bytes(const Shm *shm)
@@ -45,18 +51,32 @@ backup_reserve_bytes(const Shm *shm)
 	return 4 * shm->layout.wal_segment_bytes;
 }
 
+/* Called often while a backup is taken.  Returns false to abandon it. */
+typedef bool BackupPause(void);
+
 /*
  * Writes a backup of the newest state into archive/, or to member/snap/db with `is_snap_db`.
  * Returns RUSD_SNAPSHOT_ENDED if the applier reclaimed the snapshot's pages, RUSD_AGAIN if no
- * snapshot can be pinned now, and RUSD_NO_ROOM, before writing anything, if the backup does not
- * fit.
+ * snapshot can be pinned now, and RUSD_NO_ROOM, before the disk is full, if it does not fit.
  */
-extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db);
+extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, BackupPause *pause);
+
+/* Reads a backup that was staged with PACKED_SUFFIX.  unpacker_read() is a StorageSource. */
+typedef struct Unpacker Unpacker;
+extern Unpacker *unpacker_open(int file, uint64_t *bytes);
+extern ssize_t unpacker_read(void *unpacker, uint8_t *data, size_t capacity);
+extern void unpacker_close(Unpacker *unpacker);
+
+/* ---- queue.c ---- */
+#define PACKED_SUFFIX ".zst"
+
 typedef struct ArchiveQueue
 {
-	char oldest[QUEUE_NAME_BYTES];      /* "" if nothing waits */
-	char oldest_part[QUEUE_NAME_BYTES]; /* "" if no part waits */
-	char backup[QUEUE_NAME_BYTES];      /* "" if no backup waits */
+	char oldest[QUEUE_NAME_BYTES]; /* "" if nothing waits */
+	char backup[QUEUE_NAME_BYTES]; /* "" if no backup waits */
+	uint64_t backup_index;
+	ArchivedFile parts[BATCH_PARTS_MAX]; /* the oldest, in order */
+	uint32_t part_count;
 	uint32_t files;
 	bool has_backup; /* one of the files is a backup */
 	uint64_t bytes;
@@ -68,6 +88,11 @@ typedef struct ArchiveQueue
 /* Creates archive/, and removes unfinished files. */
 extern Status archive_queue_open(FileOps *fs);
 extern Status archive_queue_scan(FileOps *fs, ArchiveQueue *waiting);
+/* Writes at *end of an unfinished file, and advances it. */
+extern Status archive_queue_append(FileOps *fs, int file, const uint8_t *bytes, size_t length,
+								   uint64_t *end);
+/* Syncs a finished file, and renames it durably from `unfinished` to `name`. */
+extern Status archive_queue_add(FileOps *fs, int file, const char *unfinished, const char *name);
 /* Dequeues a file that was copied or is discarded. */
 extern Status archive_queue_remove(FileOps *fs, const char *name);
 /*
@@ -77,110 +102,212 @@ extern Status archive_queue_remove(FileOps *fs, const char *name);
 #define BACKUP_IS_REQUESTED 1
 extern uint64_t backup_time_load(FileOps *fs);
 extern void backup_time_save(FileOps *fs, uint64_t wall_ns);
-/* Has this member stored a file in the current archive under this history ID? */
-extern bool archive_claim_exists(FileOps *fs, uint64_t history_id);
-extern void archive_claim_save(FileOps *fs, uint64_t history_id);
+/*
+ * Has this member stored a file in the current archive under this history ID?  *directory_id is
+ * what was saved with that, or 0.
+ */
+extern bool archive_claim_load(FileOps *fs, uint64_t history_id, uint64_t *directory_id);
+extern void archive_claim_save(FileOps *fs, uint64_t history_id, uint64_t directory_id);
 
-/* ---- sending.c ---- */
-/* The outcome of a copy or a check.  With --archive-dir, it is the exit status of the child. */
+/* ---- destination.c ---- */
+/* The outcome of a copy or a check, and the exit status of its child. */
 typedef enum SendResult
 {
 	SEND_DONE,
 	SEND_FAILED,
-	SEND_FOREIGN,   /* the directory belongs to another history */
-	SEND_UNDECIDED, /* this member must first learn its history ID */
-	SEND_GAP,       /* a check has found the directory usable, but in need of a backup */
+	SEND_FOREIGN,   /* the archive belongs to another history */
+	SEND_UNDECIDED, /* that is not known yet */
 	SEND_RUNNING
 } SendResult;
 
-/* What the children have found in --archive-remote.  Each starts with the result of the last. */
-typedef struct RemoteState
+/* After this many consecutive failures to read a listed file, it counts as lost. */
+#define UNREADABLE_AFTER_FAILURES 3
+
+typedef struct LogPoint
 {
-	uint64_t history_id; /* that the last check was for; 0: no file may be copied before a check */
-	char directory[CATALOG_NAME_BYTES];
-	uint32_t checks_unlisted; /* checks to come that need not list `directory` */
+	uint64_t index;
+	uint64_t term; /* tagged; 0: unknown */
+} LogPoint;
+
+typedef struct RecoveryPoint
+{
+	uint64_t index;
+	int64_t revision;
+	uint64_t wall_ms;
+} RecoveryPoint;
+
+/* What this member knows of the files in its history's directory. */
+typedef struct Chain
+{
+	bool was_listed;
+	bool is_own;            /* they end within this member's Raft log; nothing is stored before */
+	LogPoint end;           /* of the parts in the last listing */
+	uint64_t awaited_index; /* that this member must reach to compare them, or 0 */
+	uint64_t ahead_ns;      /* since when they are ahead of the leader, or 0 */
+
 	bool has_backup;
-	bool is_superseded; /* a later history exists although this one is running */
-	bool was_refused;   /* an earlier history has reported that of this one */
+	bool has_gap;        /* a restore would miss entries that have left this member's queue */
+	ArchivedFile base;   /* the newest backup if it is usable, or else zeroed */
+	uint64_t reach;      /* the last index that it restores to, or 0 */
+	RecoveryPoint point; /* of the last part that this member found or put within reach */
+	uint64_t replay_bytes;
+	uint32_t replay_parts;
+
+	ArchivedFile unproven;              /* a backup that may not be this history's */
+	ArchivedFile unreadable;            /* the first such part after the backup */
+	uint32_t read_failures;             /* consecutive */
+	PartHeader recent[BATCH_PARTS_MAX]; /* stored parts that are yet to be read back */
+	uint32_t recent_count;
+} Chain;
+
+/* Should a backup shorten the replay?  Such backups add at most a quarter to the archive. */
+static inline bool
+chain_is_long(const Chain *chain, uint64_t bytes_max)
+{
+	return chain->reach != 0 && (chain->replay_bytes > Max(bytes_max, 4 * chain->base.bytes) ||
+								 chain->replay_parts > ARCHIVED_PARTS_MAX / 4 * 3);
+}
+
+/* What the children have found in the archive.  Each starts with the result of the last. */
+typedef struct ArchiveView
+{
+	Chain chain;
+	uint64_t pause_ns;     /* after SEND_UNDECIDED */
+	uint64_t directory_id; /* tells an emptied --archive-dir from an empty mount point */
+
+	/* The rest is for --archive-remote. */
+	CatalogHistory history;   /* the name is "" in a flat archive */
+	bool exists;              /* that directory */
+	bool is_located;          /* and it may be used */
+	bool is_superseded;       /* a later history exists */
+	bool was_refused;         /* an earlier history has reported that of this one */
+	bool is_shared;           /* another member had stored the last parts */
+	bool was_read_back;       /* since the last check */
+	uint32_t checks_unlisted; /* checks to come that need not list the directory */
+	uint32_t waits;           /* checks that found this member still behind the archive */
+	OwnerWatch watch;
 	bool rehearsal_failed;
 	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
-} RemoteState;
+} ArchiveView;
 
-typedef struct Sending
+typedef struct MemberPosition
 {
-	pid_t pid;                   /* of the child that copies, or 0 if there is none */
-	char name[QUEUE_NAME_BYTES]; /* "" for a check of the directory */
-	uint64_t history_id;         /* when the child began */
-	/* Place.index and term.  Frozen while is_foreign, so that the conflict is found again. */
-	uint64_t index;
-	uint64_t term;
-	bool is_foreign;   /* the directory was refused, and not accepted since */
-	uint64_t began_ns; /* by the monotonic clock */
-	uint64_t slow_ns;  /* from then on the copy is slow, by the monotonic clock */
-	uint64_t limit_ns; /* when to give up the copy, by the monotonic clock */
-	uint32_t failures; /* consecutive */
-	uint64_t retry_ns; /* when to try again, by the monotonic clock */
-	bool is_wanted;    /* the next backup closes a gap in the archive */
-	RemoteState remote;
-} Sending;
+	LogPoint applied;
+	int64_t revision;
+	uint64_t last_index;
+	uint64_t election_term;
+	bool has_leader;
+	bool is_leader;
+} MemberPosition;
 
-/*
- * Starts to copy a queued file, or to check the archive if `name` is "".  `bytes`, an upper bound
- * of the file's size, determines the timeout.  Returns false if this member does not know its
- * history yet.
- */
-extern bool sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes);
-/* Call it after sending_begin() while it returns SEND_RUNNING.  Logs failures. */
-extern SendResult sending_poll(Sending *sending, uint64_t now_ns);
-static inline bool
-sending_is_slow(const Sending *sending, uint64_t now_ns)
-{
-	return sending->pid != 0 && now_ns >= sending->slow_ns;
-}
-/* Kills the child's process group. */
-extern void sending_stop(Sending *sending);
-
-/* ---- owner.c ---- */
-/* Place.read_identity of a running member. */
-extern void owner_read_identity(HistoryIdentity *identity);
-
-/* ---- destination.c ---- */
+/* All that one copy or check needs. */
 typedef struct Destination
 {
-	const char *directory; /* --archive-dir, or a subdirectory of --archive-remote */
+	Storage storage;
+	ArchiveView *view;
+	const char *staging; /* the path of archive/ */
+	const char *file;    /* the first one to copy; NULL for a check */
 	uint64_t cluster_id;
-	uint64_t member_id;
+	uint64_t history_id;
 	void (*read_identity)(HistoryIdentity *identity);
-	/* An entry that this member has applied.  The archive must not have another one there. */
-	uint64_t index;
-	uint64_t term;
-	bool was_claimed; /* see archive_claim_exists() */
-	/*
-	 * The backup interval.  A backup is skipped if another one was stored later than half an
-	 * interval before it was taken.
-	 */
-	uint64_t interval_ns;
-	/*
-	 * The archive has a gap, so only a backup with at least the same index makes this one
-	 * redundant.
-	 */
-	bool is_wanted;
-	uint32_t keep; /* --backup-keep */
+	void (*read_position)(MemberPosition *position);
+	uint64_t sent_index;    /* the entries up to here have left the queue */
+	uint32_t failures;      /* of the attempts just before this one */
+	bool was_claimed;       /* see archive_claim_load() */
+	bool is_same_directory; /* as at that time */
+	bool is_held;           /* this member does not campaign yet [archive-15] */
+	bool defers;            /* it leaves uploads to another member */
+	bool is_wanted;         /* the backup closes a gap */
+	uint64_t interval_ns;   /* --backup-interval */
+	uint32_t keep;          /* --backup-keep */
+	uint64_t replay_bytes_max;
+	uint64_t deposed_ns; /* a deposed leader notices that within this time */
 	/* The space that a backup must leave free if the directory is on the data disk. */
 	uint64_t disk_reserve_bytes;
 } Destination;
 
-/*
- * Does nothing if the directory already has the same part.  Also removes this member's leftovers
- * from interrupted copies.  Logs failures.
- */
-extern SendResult destination_copy(const Destination *place, const char *path, const char *name);
-/* Checks whether a copy would be accepted, and whether the archive has a gap. */
-extern SendResult destination_check(const Destination *place);
+/* All three update place->view, and log failures. */
+extern SendResult destination_check(Destination *place);
+extern SendResult destination_copy_parts(Destination *place, const ArchivedFile *parts,
+										 uint32_t count);
+extern SendResult destination_copy_backup(Destination *place, uint64_t index);
 
-/* ---- upload.c ---- */
-/* destination_copy() for --archive-remote, or destination_check() if `name` is "".  Updates *state. */
-extern SendResult upload_send(Destination *place, uint64_t history_id, const char *name,
-							  RemoteState *state);
+/* ---- sending.c ---- */
+typedef enum SendJob
+{
+	SEND_CHECK,
+	SEND_PARTS,
+	SEND_BACKUP,
+	SEND_HEARTBEAT,
+	SEND_JOB_COUNT
+} SendJob;
+
+/* Runs one child at a time. */
+typedef struct Sending
+{
+	pid_t pid; /* 0 if there is none */
+	SendJob job;
+	char name[QUEUE_NAME_BYTES];         /* of the first file, or "" */
+	ArchivedFile parts[BATCH_PARTS_MAX]; /* the oldest of the queue */
+	uint32_t part_count;
+	uint64_t history_id;
+	ArchiveView *view; /* shared with the child, and valid once that has exited by itself */
+	bool has_view;
+	/* By the monotonic clock. */
+	uint64_t began_ns;
+	uint64_t slow_ns;
+	uint64_t limit_ns;
+	uint64_t retry_ns;
+	uint32_t failures; /* consecutive */
+} Sending;
+
+/*
+ * Starts sending->job.  The caller sets the fields of `place` that depend on the archiver's state.
+ * The child works on a copy of place->view.
+ */
+extern void sending_begin(Sending *sending, Destination place, const ArchiveQueue *queue,
+						  uint64_t now_ns);
+/* Call it after sending_begin() while it returns SEND_RUNNING.  Logs failures. */
+extern SendResult sending_poll(Sending *sending, uint64_t now_ns);
+/* Kills the child's process group. */
+extern void sending_stop(Sending *sending);
+extern void sending_read_position(MemberPosition *position);
+
+/* ---- schedule.c ---- */
+/* When to take backups, and to refresh member/snap/db.  Times are monotonic unless noted. */
+typedef struct Schedule
+{
+	PageAccess access;
+	BackupPause *pause;
+	uint64_t backup_ns;    /* of the last backup, by the wall clock, or BACKUP_IS_REQUESTED */
+	uint64_t since_ns;     /* the same, or when this process began */
+	bool has_taken_backup; /* since this process began */
+	bool is_taking;
+	bool is_wanted; /* the staged backup closes a gap in the archive */
+	uint64_t backup_at_ns;
+	uint32_t backup_failures; /* consecutive */
+	bool backup_fails;
+	uint64_t snap_db_at_ns;
+	uint32_t snap_db_failures; /* consecutive */
+	bool snap_db_fails;
+} Schedule;
+
+static inline uint64_t
+archiver_now_ns(void)
+{
+	return clock_os.monotonic_ns(&clock_os);
+}
+
+/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
+extern void archiver_fail(const char *message, Status status);
+extern void schedule_begin(Schedule *schedule);
+/* Asks for a backup, durably, because a restore from an older one would stop at a gap. */
+extern void schedule_request(Schedule *schedule);
+/* Is such a backup yet to be taken or copied? */
+extern bool schedule_is_pending(const Schedule *schedule);
+/* Takes a backup if one is due or `is_urgent`.  Returns true if it has staged one. */
+extern bool schedule_take_backup(Schedule *schedule, const ArchiveQueue *queue, bool is_urgent);
+extern void schedule_note_copied(Schedule *schedule);
+extern void schedule_refresh_snap_db(Schedule *schedule);
 
 #endif /* ARCHIVER_INT_H */

@@ -1,9 +1,9 @@
 /*
  * destination.c
- *	  Copies a file into --archive-dir.  Runs in a child of the archiver, and logs failures.
+ *	  Copies staged files to the archive, or checks it.  Runs in a child of the archiver.
  *
- * Several members may copy into one directory concurrently.  Each writes under its own temporary
- * name, and renames the file once it is complete and synced.
+ * A directory is listed before each copy.  Requests to a bucket cost time and money, so there only
+ * checks and backups list anything, and a new part takes one run of rclone.
  *
  * src/backend/backup/archiver/destination.c
  */
@@ -14,300 +14,260 @@
 #include <unistd.h>
 
 #include "base/port/clock.h"
-#include "base/port/largestatic.h"
 #include "destination_int.h"
 
-#define CHUNK_BYTES (256 * 1024)
-
-typedef struct FileCopy
-{
-	DestinationVisit visit;
-	uint8_t chunk[CHUNK_BYTES];
-	uint8_t other[CHUNK_BYTES];
-} FileCopy;
-
-static ssize_t
-read_chunk(int file, uint8_t *chunk)
-{
-	size_t length = 0;
-
-	while (length < CHUNK_BYTES)
-	{
-		ssize_t result = read(file, chunk + length, CHUNK_BYTES - length);
-
-		if (result < 0 && errno != EINTR)
-			return -1;
-		if (result == 0)
-			break;
-		length += (size_t) Max(result, 0);
-	}
-	return (ssize_t) length;
-}
+/* On average, a check lists this many objects: one request on S3.  Every 60th lists in any case. */
+#define OBJECTS_PER_CHECK 1000
+#define CHECKS_UNLISTED_MAX 59
+/* A member that finds its parts stored by another one leaves most listings to that. */
+#define CHECKS_UNLISTED_SHARED 4
 
 static bool
-write_chunk(int file, const uint8_t *chunk, size_t length)
+destination_is_flat(const Destination *place)
 {
-	while (length > 0)
-	{
-		ssize_t result = write(file, chunk, length);
+	return !storage_is_remote(&place->storage);
+}
 
-		if (result < 0 && errno != EINTR)
-			return false;
-		chunk += Max(result, 0);
-		length -= (size_t) Max(result, 0);
-	}
+/* ---- checks ---- */
+
+static bool
+destination_remove_leftover(void *arg, const StorageEntry *entry)
+{
+	Storage *storage = arg;
+	char suffix[18];
+
+	(void) snprintf(suffix, sizeof(suffix), ".%016" PRIx64, storage->writer_id);
+	if (entry->name[0] == '.' && strcmp(strrchr(entry->name, '.'), suffix) == 0)
+		(void) storage_remove(storage, "", entry->name);
 	return true;
 }
 
-static bool
-files_are_equal(FileCopy *copy, int file, int other)
+/* In archive/ itself, a file would be its own copy, and then be removed. */
+static SendResult
+destination_check_directory(const Destination *place)
 {
-	ssize_t length;
+	struct stat own, there;
 
-	do
-	{
-		length = read_chunk(file, copy->chunk);
-		if (length < 0 || read_chunk(other, copy->other) != length ||
-			memcmp(copy->chunk, copy->other, (size_t) length) != 0)
-			return false;
-	} while (length > 0);
-	return true;
+	if (faccessat(AT_FDCWD, place->storage.path, W_OK | X_OK, AT_EACCESS) != 0 ||
+		stat(place->storage.path, &there) != 0 || stat(place->staging, &own) != 0)
+		return destination_fail(place, strerror(errno));
+	if (own.st_dev == there.st_dev && own.st_ino == there.st_ino)
+		return destination_fail(
+			place, "this is the archive staging directory: choose another --archive-dir");
+	return SEND_DONE;
 }
 
-static bool
-copy_bytes(FileCopy *copy, int from, int to)
+/* Lists the history's directory, and updates the view.  A copy also claims a flat archive. */
+static SendResult
+destination_examine(Destination *place)
 {
-	ssize_t length;
+	ArchiveView *view = place->view;
+	ArchivedFiles listed = {.prefers_newest = true};
+	bool is_flat = destination_is_flat(place);
+	SendResult result = is_flat ? destination_check_directory(place) : SEND_DONE;
 
-	while ((length = read_chunk(from, copy->chunk)) > 0)
+	view->checks_unlisted = 0;
+	if (result == SEND_DONE && (is_flat || view->exists))
+		result =
+			destination_result(place, archived_list(&place->storage, view->history.name, &listed));
+	if (result == SEND_DONE && is_flat)
+		result = markers_check(place, listed.count > 0, false);
+	if (result == SEND_DONE)
+		result = chain_examine(place, &listed);
+	free(listed.files);
+	if (result != SEND_DONE)
+		return result;
+	if (is_flat && place->file != NULL)
 	{
-		if (!write_chunk(to, copy->chunk, (size_t) length))
-			return false;
+		/* A killed copy may never be retried, and this member makes only one at a time. */
+		(void) storage_list(&place->storage, "", destination_remove_leftover, &place->storage);
+		return markers_check(place, listed.count > 0, true);
 	}
-	return length == 0 && fsync(to) == 0;
+	view->was_refused = !is_flat && listed.refusal[0] != '\0';
+	if (!is_flat && !view->was_refused && !view->chain.has_gap)
+		view->checks_unlisted = listed.is_partial
+									? CHECKS_UNLISTED_MAX
+									: Min(Max(listed.count / OBJECTS_PER_CHECK,
+											  place->defers ? CHECKS_UNLISTED_SHARED : 0),
+										  CHECKS_UNLISTED_MAX);
+	return SEND_DONE;
 }
 
-/* Temporary names end with the member ID, so that they are unique. */
-#define TEMP_SUFFIX_BYTES (1 + 16 + 1)
-
-static char *
-temp_suffix(const FileCopy *copy, char suffix[TEMP_SUFFIX_BYTES])
+SendResult
+destination_check(Destination *place)
 {
-	(void) snprintf(suffix, TEMP_SUFFIX_BYTES, ".%016" PRIx64, copy->visit.place->member_id);
-	return suffix;
+	ArchiveView *view = place->view;
+	bool was_located = view->is_located;
+	SendResult result;
+
+	if (destination_is_flat(place))
+		return destination_examine(place);
+	view->pause_ns = NS_PER_S;
+	if (!place->is_held && chain_is_awaited(place) && ++view->waits % CHECKS_UNLISTED_MAX != 0)
+		return SEND_UNDECIDED;
+	result = owner_locate(place);
+	/* A listing can take minutes, so the heartbeat starts before the first. */
+	if (result != SEND_DONE || place->is_held || (!was_located && view->exists))
+		return result;
+	if (view->checks_unlisted > 0 && !view->was_read_back)
+		(void) chain_read_back(place, NULL, 0);
+	view->was_read_back = false;
+	if (view->checks_unlisted == 0 || !view->exists || !view->chain.is_own)
+		return destination_examine(place);
+	view->checks_unlisted--;
+	return SEND_DONE;
 }
 
-/* Copies under a temporary name, then renames the file durably. */
-static bool
-store_file(FileCopy *copy, int from)
-{
-	int directory = copy->visit.directory;
-	char temp_name[NAME_MAX + 1], suffix[TEMP_SUFFIX_BYTES];
-	int to;
-	bool good;
+/* ---- parts ---- */
 
-	(void) snprintf(temp_name, sizeof(temp_name), ".%s%s", copy->visit.name,
-					temp_suffix(copy, suffix));
-	to = openat(directory, temp_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (to < 0)
-		return destination_fail(&copy->visit, strerror(errno));
-	good = copy_bytes(copy, from, to) &&
-		   renameat(directory, temp_name, directory, copy->visit.name) == 0 &&
-		   fs_sync_directory(directory) == 0;
-	if (!good)
+/* [archive-10]  On storage without atomic writes, an interrupted upload leaves a corrupt part. */
+static SendResult
+destination_settle_part(Destination *place, const ArchivedFile *part, const PartHeader *own)
+{
+	const char *directory = place->view->history.name;
+	char name[PART_NAME_BYTES];
+	PartHeader there;
+
+	if (!chain_read_header(&place->storage, directory, part, &there) &&
+		place->failures < UNREADABLE_AFTER_FAILURES)
+		return destination_result(place, false);
+	if (there.magic != 0 && memcmp(own, &there, sizeof(there)) != 0)
+		return owner_refuse(place, OTHER_HISTORY);
+	(void) archived_name(part, name);
+	return destination_result(
+		place,
+		(there.magic != 0 &&
+		 storage_put(&place->storage, directory, name, place->staging, false) != PUT_FAILED) ||
+			storage_put(&place->storage, directory, name, place->staging, true) != PUT_FAILED);
+}
+
+SendResult
+destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t count)
+{
+	ArchiveView *view = place->view;
+	Storage staging = storage_directory(place->staging);
+	char names[BATCH_PARTS_MAX * PART_NAME_BYTES + 1] = "", *end = names;
+	PartHeader own[BATCH_PARTS_MAX];
+	SendResult result = destination_is_flat(place) ? destination_examine(place) : SEND_DONE;
+	bool is_known, is_read_back;
+	PutResult put;
+
+	Assert(0 < count && count <= BATCH_PARTS_MAX);
+	if (result != SEND_DONE)
+		return result;
+	Assert(view->chain.is_own);
+	if (chain_has_forked(place))
+		return owner_refuse(place, OTHER_HISTORY);
+	for (uint32_t i = 0; i < count; i++)
 	{
-		(void) destination_fail(&copy->visit, strerror(errno));
-		(void) unlinkat(directory, temp_name, 0);
+		if (!chain_read_header(&staging, "", &parts[i], &own[i]) || own[i].magic == 0)
+			return destination_fail(place, "a staged part is corrupt or unreadable");
+		end += strlen(archived_name(&parts[i], end));
+		*end++ = '\n';
 	}
-	close(to);
-	return good;
-}
-
-static bool
-store_part(FileCopy *copy, int from)
-{
-	int existing = openat(copy->visit.directory, copy->visit.name, O_RDONLY | O_CLOEXEC);
-	bool equal;
-
-	if (existing < 0)
-		return errno == ENOENT ? store_file(copy, from)
-							   : destination_fail(&copy->visit, strerror(errno));
-	equal = files_are_equal(copy, from, existing);
-	close(existing);
-	/* An earlier attempt may have failed between the rename and the sync. */
-	if (equal && fs_sync_directory(copy->visit.directory) != 0)
-		return destination_fail(&copy->visit, strerror(errno));
-	return equal || destination_fail(&copy->visit, "a different file with this name exists");
-}
-
-/* ---- leftovers of interrupted copies ---- */
-
-static bool
-remove_temp_file(void *own_suffix, int directory, const char *name)
-{
-	const char *suffix = strrchr(name, '.');
-
-	if (name[0] == '.' && suffix != NULL && strcmp(suffix, own_suffix) == 0)
-		(void) unlinkat(directory, name, 0);
-	return true;
+	put = storage_put(&place->storage, view->history.name, names, place->staging, false);
+	view->is_shared = put == PUT_EXISTED;
+	/* Without a checksum, as with crypt, rclone skips any file of the same size. */
+	is_known = put == PUT_STORED && count == 1;
+	is_read_back = put != PUT_FAILED && !is_known && chain_read_back(place, own, count);
+	view->was_read_back = is_read_back;
+	for (uint32_t i = 0; i < count && result == SEND_DONE; i++)
+	{
+		if (!is_known && !is_read_back)
+			result = destination_settle_part(place, &parts[i], &own[i]);
+		if (result == SEND_DONE)
+			chain_extend(&view->chain, &own[i], is_read_back);
+	}
+	return result;
 }
 
 /* ---- backups ---- */
 
 /*
- * Was a backup stored later than half an interval before this one was taken?  The current time is
- * no reference, because copying this one may have failed for days.  Unusable files do not count,
- * nor do files from the future, which a wrong clock has stamped.
+ * Does this history have a usable backup that is later, or was stored later than half an interval
+ * before this one was taken?  The current time is no reference, because copying this one may have
+ * failed for days.  Files from the future, which a wrong clock has stamped, do not count.
  */
-bool
-destination_has_recent_backup(const DestinationVisit *visit, int from, uint64_t index)
+static bool
+destination_has_recent_backup(const Destination *place, const struct stat *own, uint64_t index)
 {
-	const Destination *place = visit->place;
-	uint64_t now_ns = clock_os.wall_ns(&clock_os);
-	uint64_t after_ns, stored_ns;
-	struct stat own;
+	const Chain *chain = &place->view->chain;
+	uint64_t taken_ns = (uint64_t) own->st_mtim.tv_sec * NS_PER_S + (uint64_t) own->st_mtim.tv_nsec;
 
-	if (fstat(from, &own) != 0)
+	if (chain->base.last_index == 0 || chain->base.last_index > index)
+		return chain->base.last_index != 0;
+	if (chain->base.last_index < index &&
+		(place->is_wanted || chain->has_gap || chain_is_long(chain, place->replay_bytes_max)))
 		return false;
-	after_ns = written_ns(&own) - Min(place->interval_ns / 2, written_ns(&own));
-	for (uint32_t i = 0; i < visit->count; i++)
-	{
-		const ArchivedFile *file = &visit->files[i];
-
-		if (file->is_backup && (!place->is_wanted || file->last_index >= index) &&
-			contents_backup_time(visit, file, &stored_ns) && stored_ns > after_ns &&
-			stored_ns <= now_ns)
-			return true;
-	}
-	return false;
+	return chain->base.stored_ns > taken_ns - Min(place->interval_ns / 2, taken_ns) &&
+		   chain->base.stored_ns <= clock_os.wall_ns(&clock_os);
 }
 
 /* On the data disk, the backup must also leave a reserve free. */
 static bool
-has_free_space(const FileCopy *copy, int from)
+destination_has_space(const Destination *place, const struct stat *own, uint64_t bytes)
 {
-	struct stat source, target;
-	int64_t free_bytes = fs_free_bytes(copy->visit.directory);
-	uint64_t needed;
+	int directory = open(place->storage.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int64_t free_bytes = directory < 0 ? -1 : fs_free_bytes(directory);
+	struct stat there;
 
-	if (fstat(from, &source) != 0 || fstat(copy->visit.directory, &target) != 0 || free_bytes < 0)
-		return true;
-	needed = (uint64_t) source.st_size +
-			 (source.st_dev == target.st_dev ? copy->visit.place->disk_reserve_bytes : 0);
-	return (uint64_t) free_bytes >= needed ||
-		   destination_fail(&copy->visit, "not enough disk space for the backup");
-}
-
-/*
- * Refuses a backup if the directory has one with a higher index, as after a restore.  The new
- * backup would count as the oldest, and expire first.
- */
-static bool
-store_backup(FileCopy *copy, int from, uint64_t index)
-{
-	DestinationVisit *visit = &copy->visit;
-
-	if (!contents_read(visit))
-		return false;
-	if (destination_has_recent_backup(visit, from, index))
-		return fs_sync_directory(visit->directory) == 0 || destination_fail(visit, strerror(errno));
-	if (contents_newest_backup(visit) > index)
-		return destination_fail(visit, "the directory has a later backup of this cluster: if the "
-									   "cluster was restored since then, use a new --archive-dir");
-	if (!has_free_space(copy, from) || !store_file(copy, from))
-		return false;
-	if (contents_read(visit))
-		(void) contents_expire(visit);
-	return true;
-}
-
-/* ---- one file ---- */
-
-/* Refuses archive/ itself as --archive-dir: a file would be its own copy, and then be removed. */
-static bool
-is_different_file(const FileCopy *copy, int from)
-{
-	struct stat source, existing;
-
-	if (fstat(from, &source) != 0 ||
-		fstatat(copy->visit.directory, copy->visit.name, &existing, 0) != 0 ||
-		source.st_dev != existing.st_dev || source.st_ino != existing.st_ino)
-		return true;
-	return destination_fail(&copy->visit,
-							"this is the archive staging directory: choose another --archive-dir");
+	if (free_bytes >= 0 && fstat(directory, &there) == 0 && there.st_dev == own->st_dev)
+		bytes += place->disk_reserve_bytes;
+	if (directory >= 0)
+		close(directory);
+	return free_bytes < 0 || (uint64_t) free_bytes >= bytes;
 }
 
 static SendResult
-copy_file(FileCopy *copy, int from)
+destination_store_backup(Destination *place, int from, uint64_t index)
 {
-	DestinationVisit *visit = &copy->visit;
-	uint64_t index;
-	char own_suffix[TEMP_SUFFIX_BYTES];
-	SendResult result = is_different_file(copy, from) ? owner_claim(visit, from) : SEND_FAILED;
+	const char *directory = place->view->history.name;
+	char name[PART_NAME_BYTES];
+	Unpacker *unpacker = NULL;
+	SendResult result;
+	struct stat own;
+	uint64_t bytes;
 
-	if (result != SEND_DONE)
-		return result;
-	/*
-	 * A killed copy may never be retried.  This member copies one file at a time, so all temporary
-	 * files with its ID are leftovers.
-	 */
-	(void) fs_each(visit->directory, ".", remove_temp_file, temp_suffix(copy, own_suffix));
-	if (backup_parse(visit->name, &index))
-		return store_backup(copy, from, index) ? SEND_DONE : SEND_FAILED;
-	return store_part(copy, from) ? SEND_DONE : SEND_FAILED;
-}
-
-static bool
-begin_visit(DestinationVisit *visit, const Destination *place, const char *name)
-{
-	*visit = (DestinationVisit){.place = place, .name = name};
-	visit->directory = open(place->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return visit->directory >= 0 || destination_fail(visit, strerror(errno));
-}
-
-static SendResult
-end_visit(DestinationVisit *visit, SendResult result)
-{
-	free(visit->files);
-	close(visit->directory);
+	if (fstat(from, &own) != 0)
+		return destination_fail(place, strerror(errno));
+	if (destination_has_recent_backup(place, &own, index))
+		return SEND_DONE;
+	backup_name(name, index);
+	bytes = (uint64_t) own.st_size;
+	if (strcmp(name, place->file) != 0 && (unpacker = unpacker_open(from, &bytes)) == NULL)
+		return destination_fail(place, "the staged backup is corrupt or unreadable");
+	if (destination_is_flat(place) && !destination_has_space(place, &own, bytes))
+		result = destination_fail(place, "not enough disk space for the backup");
+	else if (unpacker != NULL)
+		result = destination_result(place, storage_put_stream(&place->storage, directory, name,
+															  bytes, unpacker_read, unpacker));
+	else
+		result = destination_result(place, storage_put(&place->storage, directory, name,
+													   place->staging, true) != PUT_FAILED);
+	unpacker_close(unpacker);
+	if (result == SEND_DONE && place->keep != 0 && place->interval_ns != 0 &&
+		!archived_expire(&place->storage, directory, place->interval_ns, place->keep))
+		log_warn("could not remove expired archive files",
+				 LOG_TEXT("error", place->storage.message));
 	return result;
 }
 
 SendResult
-destination_copy(const Destination *place, const char *path, const char *name)
+destination_copy_backup(Destination *place, uint64_t index)
 {
-	FileCopy *copy = LARGE_STATIC(FileCopy);
-	SendResult result = SEND_FAILED;
+	char path[PATH_MAX + QUEUE_NAME_BYTES];
+	SendResult result = destination_is_flat(place) ? SEND_DONE : owner_locate(place);
 	int from;
 
-	if (!begin_visit(&copy->visit, place, name))
-		return SEND_FAILED;
+	if (result == SEND_DONE)
+		result = destination_examine(place);
+	if (result != SEND_DONE)
+		return result;
+	(void) snprintf(path, sizeof(path), "%s/%s", place->staging, place->file);
 	from = open(path, O_RDONLY | O_CLOEXEC);
 	if (from < 0)
-		(void) destination_fail(&copy->visit, strerror(errno));
-	else
-	{
-		result = copy_file(copy, from);
-		close(from);
-	}
-	return end_visit(&copy->visit, result);
-}
-
-SendResult
-destination_check(const Destination *place)
-{
-	DestinationVisit visit;
-	SendResult result;
-
-	if (!begin_visit(&visit, place, ""))
-		return SEND_FAILED;
-	result = owner_check(&visit);
-	if (result != SEND_DONE)
-		return end_visit(&visit, result);
-	if (faccessat(visit.directory, ".", W_OK | X_OK, AT_EACCESS) != 0)
-	{
-		(void) destination_fail(&visit, strerror(errno));
-		return end_visit(&visit, SEND_FAILED);
-	}
-	return end_visit(&visit, contents_have_gap(&visit) ? SEND_GAP : SEND_DONE);
+		return destination_fail(place, strerror(errno));
+	result = destination_store_backup(place, from, index);
+	close(from);
+	return result;
 }

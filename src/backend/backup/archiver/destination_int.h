@@ -7,72 +7,59 @@
 #ifndef DESTINATION_INT_H
 #define DESTINATION_INT_H
 
-#include <sys/stat.h>
-
 #include "archiver_int.h"
-#include "base/format/part.h"
 #include "base/utils/log.h"
 
-/* One copy into the directory, or one check of it. */
-typedef struct DestinationVisit
-{
-	const Destination *place;
-	const char *name; /* of the file to copy; "" for a check */
-	int directory;
-	Storage *storage;    /* replaces `directory` for --archive-remote; else NULL */
-	bool has_refusal;    /* from the last contents_read() */
-	ArchivedFile *files; /* from the last contents_read(), sorted by first_index */
-	uint32_t count;
-} DestinationVisit;
+#define USE_ANOTHER "keep it, and give this cluster an empty --archive-dir"
+#define OTHER_CLUSTER "the directory belongs to another cluster: " USE_ANOTHER
+#define OTHER_HISTORY                                                                              \
+	"the directory belongs to another history of this cluster, as after a restore, "               \
+	"--force-new-cluster or a copy of a data directory: " USE_ANOTHER
 
-/* Logs the reason, and returns false. */
-static inline bool
-destination_fail(const DestinationVisit *visit, const char *why)
+/* Logs the reason. */
+static inline SendResult
+destination_fail(const Destination *place, const char *why)
 {
-	if (*visit->name == '\0')
-		log_warn("cannot use the archive directory", LOG_TEXT("directory", visit->place->directory),
+	const char *directory =
+		storage_is_remote(&place->storage) ? place->view->history.name : place->storage.path;
+
+	if (place->file == NULL)
+		log_warn("cannot use the archive directory", LOG_TEXT("directory", directory),
 				 LOG_TEXT("error", why));
 	else
-		log_warn("could not copy a file to the archive",
-				 LOG_TEXT("directory", visit->place->directory), LOG_TEXT("file", visit->name),
-				 LOG_TEXT("error", why));
-	return false;
+		log_warn("could not copy a file to the archive", LOG_TEXT("directory", directory),
+				 LOG_TEXT("file", place->file), LOG_TEXT("error", why));
+	return SEND_FAILED;
 }
 
-static inline uint64_t
-written_ns(const struct stat *st)
+static inline SendResult
+destination_result(const Destination *place, bool storage_succeeded)
 {
-	return (uint64_t) st->st_mtim.tv_sec * UINT64_C(1000000000) + (uint64_t) st->st_mtim.tv_nsec;
+	return storage_succeeded ? SEND_DONE : destination_fail(place, place->storage.message);
 }
-
-/* ---- contents.c ---- */
-/* Lists all parts and backups, or logs why it cannot.  The other functions use that list. */
-extern bool contents_read(DestinationVisit *visit);
-/* Opens a part for mapping.  Returns -1 with errno, or with the message of visit->storage. */
-extern int contents_open_part(const DestinationVisit *visit, const char *name);
-/* Returns the highest index of a backup, or 0. */
-extern uint64_t contents_newest_backup(const DestinationVisit *visit);
-/* Gets the time at which a backup was stored.  Returns false if it is unreadable or truncated. */
-extern bool contents_backup_time(const DestinationVisit *visit, const ArchivedFile *file,
-								 uint64_t *stored_ns);
-/* Would a restore of the latest state fail for lack of a part, or of a scheduled backup? */
-extern bool contents_have_gap(const DestinationVisit *visit);
-/* Removes what lies before the recovery window [archive-7].  Returns false if it is not full yet. */
-extern bool contents_expire(const DestinationVisit *visit);
 
 /* ---- owner.c ---- */
-/* Returns SEND_DONE if this member may use the directory [archive-6].  Calls contents_read(). */
-extern SendResult owner_check(DestinationVisit *visit);
-/* The same for the open file visit->name.  Also marks the directory as this history's. */
-extern SendResult owner_claim(DestinationVisit *visit, int from);
-/* For a directory whose name shows its owner: compares only the entries that contents_read() listed. */
-extern SendResult owner_compare(const DestinationVisit *visit);
-/* Returns false with errno if the file is unreadable.  *header is NULL if it is corrupt. */
-extern bool owner_map_part(int file, const PartHeader **header);
-extern void owner_unmap_part(const PartHeader *header);
+/* Finds this history's directory in an archive that has one per history, and any rivals. */
+extern SendResult owner_locate(Destination *place);
+/* Logs why this member must not use the directory, and records that there. */
+extern SendResult owner_refuse(Destination *place, const char *why);
 
-/* ---- destination.c ---- */
-/* Does the directory have a backup that makes the open one with this index unnecessary? */
-extern bool destination_has_recent_backup(const DestinationVisit *visit, int from, uint64_t index);
+/* ---- markers.c ---- */
+/* May this history use a flat archive [archive-6]?  If it `claims`, the archive is marked as its own. */
+extern SendResult markers_check(Destination *place, bool has_files, bool claims);
+
+/* ---- chain.c ---- */
+/* Compares a listing with this member's Raft log, and finds out how far it restores. */
+extern SendResult chain_examine(Destination *place, ArchivedFiles *listed);
+/* Is this member still too far behind the archive to compare them? */
+extern bool chain_is_awaited(const Destination *place);
+/* Does the last entry of the previous listing contradict this member's Raft log? */
+extern bool chain_has_forked(const Destination *place);
+/* Does the archive have these headers, and those stored since the last time?  Also reads the base. */
+extern bool chain_read_back(Destination *place, const PartHeader *parts, uint32_t count);
+extern void chain_extend(Chain *chain, const PartHeader *part, bool is_read_back);
+/* Returns false if the storage fails.  header->magic is 0 if there is no intact header. */
+extern bool chain_read_header(Storage *storage, const char *directory, const ArchivedFile *part,
+							  PartHeader *header);
 
 #endif /* DESTINATION_INT_H */

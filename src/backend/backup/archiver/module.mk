@@ -1,8 +1,11 @@
 SERVER_OBJS += src/backend/backup/archiver/archiver.o
-SERVER_OBJS += src/backend/backup/archiver/contents.o
+SERVER_OBJS += src/backend/backup/archiver/backup.o
+SERVER_OBJS += src/backend/backup/archiver/chain.o
+SERVER_OBJS += src/backend/backup/archiver/destination.o
+SERVER_OBJS += src/backend/backup/archiver/lanes.o
+SERVER_OBJS += src/backend/backup/archiver/markers.o
 SERVER_OBJS += src/backend/backup/archiver/owner.o
 SERVER_OBJS += src/backend/backup/archiver/parts.o
-SERVER_OBJS += src/backend/backup/archiver/destination.o
+SERVER_OBJS += src/backend/backup/archiver/queue.o
+SERVER_OBJS += src/backend/backup/archiver/schedule.o
 SERVER_OBJS += src/backend/backup/archiver/sending.o
-SERVER_OBJS += src/backend/backup/archiver/upload.o
-

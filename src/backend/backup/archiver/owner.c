@@ -1,289 +1,181 @@
 /*
  * owner.c
- *	  Decides whether --archive-dir belongs to this member's history.
- *
- * Two histories must not share a directory, because the same index stands for different entries in
- * each.  Empty marker files name the owner.  A copy of a single node has the same IDs as the
- * original, so the terms of the archived entries are compared too.
+ *	  Finds this history's directory in --archive-remote, and decides whether it owns the archive.
  *
  * src/backend/backup/archiver/owner.c
  */
 #include "rusd.h"
 
-#include <fcntl.h>
-#include <sched.h>
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include "base/ipc/process.h"
+#include "base/port/clock.h"
+#include "base/utils/config.h"
+#include "base/utils/units.h"
 #include "destination_int.h"
 
-/* Prefixes of the marker files.  An ID of 16 hexadecimal digits follows. */
-#define CLUSTER_OWNER "cluster-"
-#define HISTORY_OWNER "history-"
-#define MARKER_BYTES (sizeof(CLUSTER_OWNER) + 16)
-
-#define USE_ANOTHER "keep it, and give this cluster an empty --archive-dir"
-#define OTHER_CLUSTER "the directory belongs to another cluster: " USE_ANOTHER
-#define OTHER_HISTORY                                                                              \
-	"the directory belongs to another history of this cluster, as after a restore, "               \
-	"--force-new-cluster or a copy of a data directory: " USE_ANOTHER
+#define CHOOSE "rusdctl snapshot choose --archive-remote REMOTE:PATH DIRECTORY"
 #define OTHER_COPY                                                                                 \
 	"the directory has other entries than this member, as after a copy or rollback of a data "     \
-	"directory: keep it, and give this cluster another --archive-remote"
+	"directory: give a copy another --archive-remote; after a rollback, run " CHOOSE
 
-typedef struct Markers
+static bool
+owner_leave_refusal(Destination *place, const char *directory)
 {
-	const char *prefix;
-	char own[MARKER_BYTES];
-	bool has_own;
-	bool has_other;
-} Markers;
+	char name[PART_NAME_BYTES];
 
-static SendResult
-owner_failed(const DestinationVisit *visit, const char *why)
-{
-	(void) destination_fail(visit, why);
-	return SEND_FAILED;
+	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->cluster_id);
+	return storage_touch(&place->storage, directory, name);
 }
 
-/* Leaves a file from which a restore learns that there are writes that this archive lacks. */
-static SendResult
-owner_refused(const DestinationVisit *visit, const char *why)
+/* The file tells a restore that there are writes that this directory lacks. */
+SendResult
+owner_refuse(Destination *place, const char *why)
 {
-	char name[sizeof(ARCHIVE_REFUSED) + 16];
-	int file;
+	const char *directory = place->view->history.name;
+	bool is_flat = *directory == '\0';
 
-	log_error("archiving has stopped", LOG_TEXT("directory", visit->place->directory),
-			  LOG_TEXT("error", visit->storage != NULL ? OTHER_COPY : why));
-	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, visit->place->cluster_id);
-	if (visit->storage != NULL)
-	{
-		if (!storage_touch(visit->storage, visit->place->directory, name))
-			(void) destination_fail(visit, visit->storage->message);
-		return SEND_FOREIGN;
-	}
-	file = openat(visit->directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (file < 0 || futimens(file, NULL) != 0)
+	log_error("archiving has stopped",
+			  LOG_TEXT("directory", is_flat ? place->storage.path : directory),
+			  LOG_TEXT("error", is_flat ? why : OTHER_COPY));
+	if (!owner_leave_refusal(place, directory))
 		log_warn("could not record the refusal in the archive: a restore will not warn of it",
-				 LOG_TEXT("file", name), LOG_ERRNO(errno));
-	if (file >= 0)
-		close(file);
+				 LOG_TEXT("error", place->storage.message));
 	return SEND_FOREIGN;
 }
 
-/* ---- markers ---- */
-
-static bool
-note_marker(void *arg, int directory, const char *name)
+static const CatalogHistory *
+owner_find_successor(const Catalog *catalog, const CatalogHistory *own)
 {
-	Markers *markers = arg;
-
-	(void) directory;
-	if (strcmp(name, markers->own) == 0)
-		markers->has_own = true;
-	else if (strncmp(name, markers->prefix, strlen(markers->prefix)) == 0)
-		markers->has_other = true;
-	return true;
-}
-
-static bool
-read_markers(const DestinationVisit *visit, const char *prefix, uint64_t id, Markers *markers)
-{
-	*markers = (Markers){.prefix = prefix};
-	(void) snprintf(markers->own, sizeof(markers->own), "%s%016" PRIx64, prefix, id);
-	return fs_each(visit->directory, ".", note_marker, markers) ||
-		   destination_fail(visit, "could not read the directory");
-}
-
-/* Checks again afterwards, because two clusters may start at once.  Both may then be refused. */
-static SendResult
-create_marker(const DestinationVisit *visit, Markers *markers, uint64_t id, const char *refusal)
-{
-	int file;
-
-	if (markers->has_own)
-		return SEND_DONE;
-	file = openat(visit->directory, markers->own, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (file < 0)
-		return owner_failed(visit, strerror(errno));
-	close(file);
-	if (!read_markers(visit, markers->prefix, id, markers))
-		return SEND_FAILED;
-	return markers->has_other ? owner_refused(visit, refusal) : SEND_DONE;
-}
-
-/* ---- archived entries ---- */
-
-void
-owner_unmap_part(const PartHeader *header)
-{
-	if (header != NULL)
-		(void) munmap((void *) (uintptr_t) header, sizeof(*header) + header->records_bytes);
-}
-
-bool
-owner_map_part(int file, const PartHeader **header)
-{
-	struct stat st;
-	void *bytes;
-
-	*header = NULL;
-	if (fstat(file, &st) != 0)
-		return false;
-	if (st.st_size == 0)
-		return true;
-	bytes = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
-	if (bytes == MAP_FAILED)
-		return false;
-	if (part_validate_header(bytes, (size_t) st.st_size) == NULL)
-		*header = bytes;
-	else
-		(void) munmap(bytes, (size_t) st.st_size);
-	return true;
-}
-
-static bool
-part_contains(const PartHeader *part, uint64_t index)
-{
-	return part->first_index <= index && index <= part->last_index;
-}
-
-/* `own` is the part that is about to be copied, or NULL. */
-static const char *
-find_conflict(const Destination *place, const PartHeader *own, const PartHeader *other)
-{
-	uint64_t term = part_contains(other, place->index) ? part_term_at(other, place->index) : 0;
-
-	if (other->cluster_id != place->cluster_id)
-		return OTHER_CLUSTER;
-	if ((term != 0 && term != place->term) ||
-		(own != NULL &&
-		 (part_contains(own, other->last_index) || part_contains(other, own->last_index)) &&
-		 part_conflicts(own, other)))
-		return OTHER_HISTORY;
+	for (uint32_t i = catalog->history_count; i > 0; i--)
+		if (catalog->histories[i - 1].id != own->id &&
+			catalog->histories[i - 1].sequence >= own->sequence)
+			return &catalog->histories[i - 1];
 	return NULL;
 }
 
+/* [archive-15]  A successor may have no backup yet, or this history's directory may be gone. */
+static bool
+owner_was_replaced(const Destination *place, const Catalog *catalog)
+{
+	const ArchiveView *view = place->view;
+	uint64_t alive_ns = catalog_heartbeat(catalog, view->history.sequence).stored_ns;
+
+	if (!view->exists)
+		return place->was_claimed && catalog->history_count > 0;
+	return owner_find_successor(catalog, &view->history) != NULL ||
+		   (alive_ns != 0 &&
+			catalog_restores(catalog, view->history.sequence, "").later_ns > alive_ns);
+}
+
+/* [archive-14]  An automatic restore has already waited. */
 static SendResult
-compare_part(const DestinationVisit *visit, const PartHeader *own, const ArchivedFile *other)
+owner_await_predecessor(Destination *place, const Catalog *catalog, const MemberPosition *own)
 {
-	char name[PART_NAME_BYTES];
-	int file = contents_open_part(visit, archived_name(other, name));
-	const PartHeader *header = NULL;
-	const char *conflict;
-	int error = file >= 0 && owner_map_part(file, &header) ? 0 : errno;
+	CatalogRestores restores = catalog_restores(catalog, catalog->last_sequence, "");
+	OwnerWatch *watch = &place->view->watch;
+	uint32_t period_s = catalog_heartbeat_s((uint64_t) config.archive_timeout);
 
-	if (file >= 0)
-		close(file);
-	else if (visit->storage != NULL)
-		return owner_failed(visit, visit->storage->message);
-	/* Another member may have expired it. */
-	if (error != 0 && error != ENOENT)
-		return owner_failed(visit, strerror(error));
-	conflict = header == NULL ? NULL : find_conflict(visit->place, own, header);
-	owner_unmap_part(header);
-	return conflict == NULL ? SEND_DONE : owner_refused(visit, conflict);
+	if (place->view->exists || catalog->history_count == 0 || watch->state == OWNER_STOPPED ||
+		(restores.has_later_start && own->revision >= restores.revision))
+		return SEND_DONE;
+	watch->own_sequence = place->view->history.sequence;
+	if (!catalog_watch_owner(catalog, period_s, watch))
+		return destination_result(place, false);
+	place->view->pause_ns = period_s * NS_PER_S;
+	if (watch->state != OWNER_ALIVE)
+		return watch->state == OWNER_STOPPED ? SEND_DONE : SEND_UNDECIDED;
+	log_error("archiving has stopped", LOG_TEXT("directory", place->view->history.name),
+			  LOG_TEXT("error",
+					   "another cluster with this --initial-cluster-token is archiving here: stop "
+					   "it, or give this cluster another --archive-remote"));
+	return SEND_FOREIGN;
 }
 
-/* Reads the parts that have entries in common with this member, or all if no marker vouches for them. */
+static bool
+owner_update_markers(ArchiveView *view, const Catalog *catalog)
+{
+	char target[CATALOG_NAME_BYTES];
+	uint64_t wall_ms = 0;
+
+	view->rehearsal_failed = catalog_marker_ns(catalog, MARKER_REHEARSAL_FAILED, "") != 0;
+	view->rehearsal_ns = Max(catalog_marker_ns(catalog, MARKER_REHEARSED, ""),
+							 catalog_marker_ns(catalog, MARKER_BEGUN, ""));
+	if (view->rehearsal_ns == 0)
+	{
+		view->rehearsal_ns = clock_os.wall_ns(&clock_os);
+		if (!catalog_put_marker(catalog, MARKER_BEGUN, ""))
+			return false;
+	}
+	/* [restore-10] Records since when the cluster has been running with a recovery target. */
+	if (config.restore_to_revision == 0 && !time_parse(config.restore_to_time, &wall_ms))
+		return true;
+	(void) catalog_target(config.restore_to_revision, wall_ms, target);
+	return catalog_marker_ns(catalog, MARKER_TARGET, target) != 0 ||
+		   catalog_put_marker(catalog, MARKER_TARGET, target);
+}
+
+/* [archive-12]  If an older history still has a leader, the newest may be a mere copy. */
 static SendResult
-compare_parts(const DestinationVisit *visit, const PartHeader *own, bool is_marked)
+owner_check_rivals(Destination *place, const Catalog *catalog)
 {
-	uint64_t index = visit->place->index;
-	SendResult result = SEND_DONE;
-
-	for (uint32_t i = 0; i < visit->count && result == SEND_DONE; i++)
-	{
-		const ArchivedFile *file = &visit->files[i];
-
-		if (!file->is_backup &&
-			(!is_marked || (file->first_index <= index && index <= file->last_index) ||
-			 (own != NULL && file->first_index <= own->last_index &&
-			  own->first_index <= file->last_index)))
-			result = compare_part(visit, own, file);
-	}
-	return result;
-}
-
-SendResult
-owner_compare(const DestinationVisit *visit)
-{
-	return compare_parts(visit, NULL, true);
-}
-
-/* ---- the decision ---- */
-
-/* Once the history is known, a read fails only while the applier is changing it. */
-void
-owner_read_identity(HistoryIdentity *identity)
-{
-	while (!identity_read(my_shm, identity))
-		(void) sched_yield();
-}
-
-static SendResult
-check_ownership(DestinationVisit *visit, const PartHeader *part, bool claims)
-{
-	const Destination *place = visit->place;
-	Markers clusters, histories;
-	HistoryIdentity own;
-	SendResult result;
-	bool is_derived;
-
-	/* An owner creates its markers before its files, so list the files first. */
-	if (!contents_read(visit) || !read_markers(visit, CLUSTER_OWNER, place->cluster_id, &clusters))
-		return SEND_FAILED;
-	if (clusters.has_other)
-		return owner_refused(visit, OTHER_CLUSTER);
-	if (place->was_claimed && !clusters.has_own && visit->count == 0)
-	{
-		log_error(
-			"the files that this member has archived are gone: mount the directory, or create "
-			"the named empty file in it to start a new archive",
-			LOG_TEXT("directory", place->directory), LOG_TEXT("file", clusters.own));
-		return SEND_FAILED;
-	}
-	place->read_identity(&own);
-	if (!read_markers(visit, HISTORY_OWNER, own.history.id, &histories))
-		return SEND_FAILED;
-	/* The first leader of a restored cluster assigns an ID at once. */
-	if (own.history.id == 0 && own.history.origin != 0)
-		return SEND_UNDECIDED;
-	if (own.history.id == 0 && histories.has_other)
-	{
-		/* Read after the directory: if this cluster had an ID by then, this member has tags [consensus-20]. */
-		place->read_identity(&own);
-		return term_is_tagged(own.log_term) ? SEND_UNDECIDED : owner_refused(visit, OTHER_HISTORY);
-	}
-	/* Only a bootstrapped cluster can have archived files before it had its ID. */
-	is_derived = own.history.origin != 0 || own.history.parent != 0;
-	if (histories.has_other || (is_derived && !histories.has_own && visit->count > 0))
-		return owner_refused(visit, OTHER_HISTORY);
-	result = compare_parts(visit, part, clusters.has_own);
-	if (result == SEND_DONE && claims)
-		result = create_marker(visit, &clusters, place->cluster_id, OTHER_CLUSTER);
-	if (result == SEND_DONE && claims && own.history.id != 0)
-		result = create_marker(visit, &histories, own.history.id, OTHER_HISTORY);
-	return result;
-}
-
-SendResult
-owner_check(DestinationVisit *visit)
-{
-	return check_ownership(visit, NULL, false);
-}
-
-SendResult
-owner_claim(DestinationVisit *visit, int from)
-{
-	const PartHeader *part = NULL;
-	uint64_t first, last;
+	ArchiveView *view = place->view;
+	const CatalogHistory *successor = owner_find_successor(catalog, &view->history);
+	MemberPosition own;
 	SendResult result;
 
-	if (part_parse(visit->name, &first, &last) && !owner_map_part(from, &part))
-		return owner_failed(visit, strerror(errno));
-	result = check_ownership(visit, part, true);
-	owner_unmap_part(part);
+	place->read_position(&own);
+	result = owner_await_predecessor(place, catalog, &own);
+	view->is_located = result == SEND_DONE;
+	view->is_superseded = successor != NULL;
+	if (result != SEND_DONE)
+		return result;
+	if (successor != NULL || view->was_refused)
+		log_error("two clusters with one --initial-cluster-token archive to this --archive-remote, "
+				  "which prevents an automatic restore: stop the unwanted one, and run " CHOOSE
+				  " with the directory of the other",
+				  LOG_TEXT("directory", view->history.name),
+				  LOG_TEXT("other-directory", successor != NULL ? successor->name : ""));
+	return destination_result(place, (successor == NULL || !own.has_leader ||
+									  owner_leave_refusal(place, successor->name)) &&
+										 owner_update_markers(view, catalog));
+}
+
+static SendResult
+owner_examine(Destination *place, const Catalog *catalog)
+{
+	ArchiveView *view = place->view;
+	CatalogHistory own;
+	bool exists = catalog_find(catalog, place->history_id, &own);
+
+	/* In an emptied bucket, other members may still be writing under the previous name. */
+	if (own.id != view->history.id || own.sequence > view->history.sequence ||
+		(exists && own.sequence != view->history.sequence))
+		*view = (ArchiveView){.history = own};
+	view->exists = exists;
+	if (!place->is_held)
+		return owner_check_rivals(place, catalog);
+	if (!owner_was_replaced(place, catalog))
+		view->is_superseded = false;
+	else if (!view->is_superseded)
+	{
+		view->is_superseded = true;
+		log_error("another cluster has replaced this one in --archive-remote, so this member does "
+				  "not campaign: to keep the other's data, stop all members and run rusdctl "
+				  "set-aside on each; to keep this data, stop the other cluster and run " CHOOSE,
+				  LOG_TEXT("directory", view->history.name));
+	}
+	return SEND_DONE;
+}
+
+SendResult
+owner_locate(Destination *place)
+{
+	Catalog catalog;
+	SendResult result = destination_result(
+		place, catalog_read(&catalog, &place->storage, config.initial_cluster_token));
+
+	if (result == SEND_DONE)
+		result = owner_examine(place, &catalog);
+	else
+		place->view->watch.since_ns = 0;
+	catalog_free(&catalog);
 	return result;
 }

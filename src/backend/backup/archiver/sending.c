@@ -1,20 +1,24 @@
 /*
  * sending.c
- *	  A child process copies one file at a time: by a command, into a directory, or through rclone.
+ *	  Runs a copy, a check or a heartbeat in a child process, and delays retries.
  *
  * src/backend/backup/archiver/sending.c
  */
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "archiver_int.h"
+#include "base/ipc/control.h"
 #include "base/ipc/process.h"
+#include "base/port/crc32c.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -92,103 +96,155 @@ command_run(const char *command, const char *name)
 
 /* A command or a network file system may hang, so only the child blocks on them. */
 
-#define NS_PER_S UINT64_C(1000000000)
 #define RETRY_DELAY_MAX_S 60
 /* The timeout of a copy: 10 minutes, plus 10 µs for each queued byte. */
 #define COPY_LIMIT_NS (600 * NS_PER_S)
 #define BYTE_LIMIT_NS UINT64_C(10000)
 
-/* Shared with the child, and valid only if that has succeeded. */
-static RemoteState *child_state;
+/* A leader that has lost its quorum steps down after two election timeouts.  This adds a margin. */
+#define DEPOSED_MARGIN_NS (8 * NS_PER_S)
+/* A packed backup can be this much larger on its way. */
+#define PACKED_RATIO_MAX 16
 
-does_not_return static void
-copy_child_main(const Sending *sending, pid_t parent)
+/* Once the history is known, a read fails only while the applier is changing it. */
+static void
+sending_read_identity(HistoryIdentity *identity)
 {
-	const char *name = sending->name;
-	Destination place = {.directory = config.archive_dir,
-						 .cluster_id = my_shm->recovered->cluster_id,
-						 .member_id = my_shm->recovered->member_id,
-						 .read_identity = owner_read_identity,
-						 .index = sending->index,
-						 .term = sending->term,
-						 .interval_ns = (uint64_t) config.backup_interval,
-						 .is_wanted = sending->is_wanted,
-						 .keep = (uint32_t) config.backup_keep,
-						 .disk_reserve_bytes = backup_reserve_bytes(my_shm)};
-	char path[PATH_MAX];
+	while (!identity_read(my_shm, identity))
+		(void) sched_yield();
+}
 
-	/* The process group lets sending_stop() kill a whole pipeline. */
-	(void) setpgid(0, 0);
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(SEND_FAILED);
-	if (*config.archive_command != '\0')
-		command_run(config.archive_command, name);
-	place.was_claimed = archive_claim_exists(my_fs, sending->history_id);
+void
+sending_read_position(MemberPosition *position)
+{
+	uint64_t election_ns = (uint64_t) config.election_timeout * 1000000;
+	/* A stalled Raft process cannot tell that its leader is gone. */
+	bool is_fresh = shm_control_is_fresh(my_shm, archiver_now_ns(), election_ns);
+	ControlState control;
+	RootState root;
+
+	shm_root_read(my_shm, &root);
+	shm_control_read(my_shm, &control);
+	*position = (MemberPosition){.applied = {root.applied_index, root.applied_term},
+								 .revision = root.revision,
+								 .last_index = Max(control.last_index, root.applied_index),
+								 .election_term = control.term,
+								 .has_leader = is_fresh && control.leader_id != 0};
+	position->is_leader = position->has_leader && control.leader_id == control.member_id;
+}
+
+/* Returns a number that differs for a mount point and what is mounted there, or 0. */
+static uint64_t
+sending_directory_id(const char *path)
+{
+	int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	char text[FS_IDENTITY_BYTES];
+	struct statvfs volume;
+	bool is_known =
+		directory >= 0 && fs_identity(directory, text) && fstatvfs(directory, &volume) == 0;
+
+	if (directory >= 0)
+		close(directory);
+	return is_known ? volume.f_fsid ^ crc32c(0, text, strlen(text)) : 0;
+}
+
+static void
+sending_describe(const Sending *sending, const ArchiveQueue *queue, Destination *place)
+{
+	uint64_t unsent = queue->part_count > 0 ? queue->parts[0].first_index : queue->next_index;
+
+	place->storage = *config.archive_remote != '\0'
+						 ? storage_remote(config.rclone_program, config.archive_remote)
+						 : storage_directory(config.archive_dir);
+	place->storage.writer_id = my_shm->recovered->member_id;
+	place->storage.skips_details = true;
+	place->view = sending->view;
+	place->file = *sending->name != '\0' ? sending->name : NULL;
+	place->cluster_id = my_shm->recovered->cluster_id;
+	place->read_identity = sending_read_identity;
+	place->read_position = sending_read_position;
+	place->sent_index = unsent - Min(unsent, 1);
+	place->failures = sending->failures;
+	place->interval_ns = (uint64_t) config.backup_interval;
+	place->keep = (uint32_t) config.backup_keep;
+	place->replay_bytes_max = config_quota();
+	place->deposed_ns = 2 * (uint64_t) config.election_timeout * 1000000 + DEPOSED_MARGIN_NS;
+	place->disk_reserve_bytes = backup_reserve_bytes(my_shm);
+}
+
+static SendResult
+sending_run(const Sending *sending, Destination place, const ArchiveQueue *queue)
+{
+	char staging[PATH_MAX];
+	uint64_t directory_id;
+
+	sending_describe(sending, queue, &place);
+	(void) snprintf(staging, sizeof(staging), "%s/" ARCHIVE_FOLDER, my_folder);
+	place.staging = staging;
+	place.was_claimed = archive_claim_load(my_fs, place.history_id, &directory_id);
 	/*
 	 * This process is unkillable while a file server is down, so it must not hold the locks of a
 	 * node that has exited.
 	 */
 	log_close_others();
-	if (*config.archive_remote != '\0')
-		_exit((int) upload_send(&place, sending->history_id, name, child_state));
-	(void) snprintf(path, sizeof(path), "%s/" ARCHIVE_FOLDER "/%s", my_folder, name);
-	_exit((int) (*name == '\0' ? destination_check(&place) : destination_copy(&place, path, name)));
+	place.view->directory_id = sending_directory_id(config.archive_dir);
+	place.is_same_directory =
+		place.was_claimed && directory_id != 0 && directory_id == place.view->directory_id;
+	if (sending->job == SEND_CHECK)
+		return destination_check(&place);
+	if (sending->job == SEND_PARTS)
+		return destination_copy_parts(&place, queue->parts, sending->part_count);
+	if (sending->job == SEND_BACKUP)
+		return destination_copy_backup(&place, queue->backup_index);
+	if (catalog_put_heartbeat(&place.storage, config.initial_cluster_token,
+							  place.view->history.sequence,
+							  catalog_heartbeat_s((uint64_t) config.archive_timeout)))
+		return SEND_DONE;
+	log_warn("could not write the heartbeat to the archive",
+			 LOG_TEXT("error", place.storage.message));
+	return SEND_FAILED;
 }
 
-/* Returns false if this member is replaying or joining, and so does not know its history yet. */
-static bool
-read_history(Sending *sending)
+void
+sending_begin(Sending *sending, Destination place, const ArchiveQueue *queue, uint64_t now_ns)
 {
-	HistoryIdentity identity;
-	RootState root;
-
-	if (!identity_read(my_shm, &identity) || !identity.is_member)
-		return false;
-	/* The ID names the directory. */
-	if (*config.archive_remote != '\0' && identity.history.id == 0)
-		return false;
-	sending->history_id = identity.history.id;
-	if (!sending->is_foreign)
-	{
-		shm_root_read(my_shm, &root);
-		sending->index = root.applied_index;
-		sending->term = root.applied_term;
-	}
-	return true;
-}
-
-bool
-sending_begin(Sending *sending, const char *name, uint64_t now_ns, uint64_t bytes)
-{
+	uint64_t bytes = sending->job == SEND_PARTS || sending->job == SEND_BACKUP ? queue->bytes : 0;
 	pid_t parent = getpid();
 
-	Assert(sending->pid == 0 && (*name != '\0' || *config.archive_command == '\0'));
-	if (*config.archive_command == '\0' && !read_history(sending))
-		return false;
-	/* Reaps the children that sending_stop() has killed. */
-	while (waitpid(-1, NULL, WNOHANG) > 0)
-		continue;
-	(void) snprintf(sending->name, sizeof(sending->name), "%s", name);
+	Assert(sending->pid == 0);
+	(void) snprintf(sending->name, sizeof(sending->name), "%s",
+					sending->job == SEND_BACKUP ? queue->backup : "");
+	if (sending->job == SEND_PARTS)
+		(void) archived_name(&queue->parts[0], sending->name);
+	bytes *= strstr(sending->name, PACKED_SUFFIX) != NULL ? PACKED_RATIO_MAX : 1;
+	memcpy(sending->parts, queue->parts, sizeof(sending->parts));
+	sending->history_id = place.history_id;
 	sending->began_ns = now_ns;
 	sending->slow_ns = now_ns + COPY_LIMIT_NS;
 	sending->limit_ns = sending->slow_ns + bytes * BYTE_LIMIT_NS;
-	if (child_state == NULL)
-		child_state = mmap(NULL, sizeof(*child_state), PROT_READ | PROT_WRITE,
-						   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	Check(child_state != MAP_FAILED);
-	*child_state = sending->remote;
+	sending->has_view = false;
+	if (sending->view == NULL)
+		sending->view = mmap(NULL, sizeof(ArchiveView), PROT_READ | PROT_WRITE,
+							 MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	Check(sending->view != MAP_FAILED);
+	*sending->view = *place.view;
+	sending->view->pause_ns = NS_PER_S / 10;
 	sending->pid = fork();
-	if (sending->pid == 0)
-		copy_child_main(sending, parent);
 	if (sending->pid < 0)
 	{
 		log_warn("could not fork", LOG_TEXT("kind", "archiver"), LOG_ERRNO(errno));
 		sending->pid = 0;
-		return true;
+		return;
 	}
-	/* Parent and child both make this call, so the group exists whichever of them runs first. */
+	/* The group lets sending_stop() kill a pipeline.  It exists whichever process runs first. */
 	(void) setpgid(sending->pid, sending->pid);
-	return true;
+	if (sending->pid > 0)
+		return;
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
+		_exit(SEND_FAILED);
+	if (*config.archive_command != '\0')
+		command_run(config.archive_command, sending->name);
+	_exit((int) sending_run(sending, place, queue));
 }
 
 /* Does not log the command, which may contain a password or a key. */
@@ -209,6 +265,7 @@ reap_copy(Sending *sending, uint64_t now_ns)
 		return SEND_FAILED;
 	}
 	sending->pid = 0;
+	sending->has_view = ended > 0 && WIFEXITED(wait_status);
 	if (WIFSIGNALED(wait_status))
 		log_warn("archive copy was terminated by a signal: retrying later",
 				 LOG_TEXT("file", sending->name),
@@ -228,22 +285,15 @@ sending_poll(Sending *sending, uint64_t now_ns)
 	/* Without a child, the fork has failed. */
 	SendResult result = sending->pid == 0 ? SEND_FAILED : reap_copy(sending, now_ns);
 
-	if (result == SEND_DONE || result == SEND_GAP)
-	{
+	if (result == SEND_DONE)
 		sending->failures = 0;
-		sending->is_foreign = false;
-		sending->remote = *child_state;
-	}
 	else if (result == SEND_UNDECIDED)
-		sending->retry_ns = now_ns + NS_PER_S / 10;
+		sending->retry_ns = now_ns + sending->view->pause_ns;
 	else if (result != SEND_RUNNING)
 	{
 		sending->retry_ns =
 			now_ns + Min(UINT64_C(1) << Min(sending->failures, 16), RETRY_DELAY_MAX_S) * NS_PER_S;
 		sending->failures++;
-		sending->is_foreign |= result == SEND_FOREIGN;
-		if (sending->is_foreign)
-			sending->remote.history_id = 0;
 	}
 	return result;
 }

@@ -18,6 +18,18 @@
 
 /* ---- histories ---- */
 
+bool
+catalog_parse_history(const char *name, CatalogHistory *history, uint64_t *token)
+{
+	int length = 0;
+
+	if (sscanf(name, "%8" SCNu32 "-%16" SCNx64 "-%16" SCNx64 "%n", &history->sequence, token,
+			   &history->id, &length) != 3)
+		return false;
+	(void) snprintf(history->name, sizeof(history->name), "%.*s", length, name);
+	return name[length] == '\0' || strcmp(name + length, "/") == 0;
+}
+
 static bool
 catalog_add_entry(void *arg, const StorageEntry *entry)
 {
@@ -25,13 +37,9 @@ catalog_add_entry(void *arg, const StorageEntry *entry)
 	CatalogHistory history;
 	ArchivedFile file;
 	uint64_t token;
-	int length = 0;
 
-	if (sscanf(entry->name, "%8" SCNu32 "-%16" SCNx64 "-%16" SCNx64 "/%n", &history.sequence,
-			   &token, &history.id, &length) == 3 &&
-		length > 0)
+	if (strchr(entry->name, '/') != NULL && catalog_parse_history(entry->name, &history, &token))
 	{
-		(void) snprintf(history.name, sizeof(history.name), "%.*s", length - 1, entry->name);
 		catalog->last_sequence = Max(catalog->last_sequence, history.sequence);
 		if (catalog->token == 0)
 			catalog->token = token;
@@ -105,10 +113,16 @@ catalog_parse_restore(const char *name, RestoreMarker *marker)
 bool
 catalog_read(Catalog *catalog, Storage *storage, const char *token)
 {
+	return catalog_read_by_digest(catalog, storage,
+								  token != NULL ? catalog_token_digest(token) : 0);
+}
+
+bool
+catalog_read_by_digest(Catalog *catalog, Storage *storage, uint64_t token)
+{
 	RestoreMarker marker;
 
-	*catalog =
-		(Catalog){.storage = storage, .token = token != NULL ? catalog_token_digest(token) : 0};
+	*catalog = (Catalog){.storage = storage, .token = token};
 	catalog->read_ns = clock_os.monotonic_ns(&clock_os);
 	if (!storage_list(storage, "", catalog_add_entry, catalog))
 		return false;
@@ -297,6 +311,8 @@ catalog_watch_owner(const Catalog *catalog, uint32_t own_period_s, OwnerWatch *w
 	uint64_t pulse = beat.pulse + newest.stored_ns + newest.last_index + count;
 
 	free(newest.files);
+	if (watch->own_sequence != 0)
+		pulse -= catalog_heartbeat(catalog, watch->own_sequence).pulse;
 	if (!good)
 		watch->since_ns = 0;
 	else if (watch->since_ns == 0 || pulse != watch->pulse)

@@ -1252,7 +1252,8 @@ struct Consensus
 		index_limit; /* entries of clients behind this index wait for memory (backpressure.h) */
 	uint32_t level;  /* the cluster's level: which kinds of entries all members know (RUSD_LEVEL) */
 	uint64_t next_tick_ns;
-	uint64_t tick_turn; /* the turn of the previous tick */
+	uint64_t hold_end_ns; /* of ARCHIVE_HOLD_CHECKING */
+	uint64_t tick_turn;   /* the turn of the previous tick */
 	/*
 	 * The value of ShmWalSegments.compacted that the core knows.  The log may lack entries up to
 	 * this index, because old segments were removed.

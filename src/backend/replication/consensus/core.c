@@ -379,12 +379,25 @@ core_random(Consensus *c)
 	return z ^ (z >> 31);
 }
 
+/* [archive-15] */
+static bool
+core_is_held(Consensus *c)
+{
+	ArchiveHold hold = atomic_load(&c->shm->positions->archive_hold);
+
+	if (c->hold_end_ns == 0)
+		c->hold_end_ns = c->now_ns + ARCHIVE_HOLD_NS;
+	return hold == ARCHIVE_HOLD_SUPERSEDED ||
+		   (hold == ARCHIVE_HOLD_CHECKING && c->now_ns < c->hold_end_ns);
+}
+
 void
 core_tick(Consensus *c, bool is_ill)
 {
 	RaftEvent tick = {.kind = RAFT_TICK,
 					  .random = core_random(c),
 					  .is_ill = is_ill,
+					  .is_held = core_is_held(c),
 					  .is_wal_full = c->append.full_turn >= c->tick_turn,
 					  .is_removed = atomic_load(&c->shm->requests->member_removed) != 0,
 					  .is_deserted = core_is_deserted(c),

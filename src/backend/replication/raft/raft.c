@@ -189,12 +189,12 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	raft_election_tick(raft, update);
 	if (raft->votes && raft->voters_count == 1 && !raft_floor_bars(raft))
 	{
-		if (raft->role != ROLE_CANDIDATE && raft->snapshot.installing == 0)
+		if (raft->role != ROLE_CANDIDATE && raft->snapshot.installing == 0 && !event->is_held)
 			raft_campaign(raft, false, false, update);
 	}
 	else if (raft->elapsed < raft->timeout && !has_lost_leader)
 		return;
-	else if (may_campaign(raft))
+	else if (may_campaign(raft) && !event->is_held)
 		raft_campaign(raft, true, false, update);
 	else if (raft->leader_id != 0)
 	{

@@ -42,7 +42,9 @@ typedef struct Catalog
 
 /* With a NULL token, it takes that of any history.  Call catalog_free() even after a failure. */
 extern bool catalog_read(Catalog *catalog, Storage *storage, const char *token);
+extern bool catalog_read_by_digest(Catalog *catalog, Storage *storage, uint64_t token);
 extern void catalog_free(Catalog *catalog);
+extern bool catalog_parse_history(const char *name, CatalogHistory *history, uint64_t *token);
 /* Finds the directory of a history, or returns false and chooses one that follows all others. */
 extern bool catalog_find(const Catalog *catalog, uint64_t id, CatalogHistory *history);
 extern CatalogHistory catalog_next_history(const Catalog *catalog, uint64_t id);
@@ -107,6 +109,7 @@ typedef enum OwnerState
 /* Starts zeroed.  Zero since_ns when the storage fails, since the owner may not reach it either. */
 typedef struct OwnerWatch
 {
+	uint32_t own_sequence; /* the heartbeats of this history do not count; 0: none */
 	OwnerState state;
 	uint32_t changes;
 	uint64_t pulse;

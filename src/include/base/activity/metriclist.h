@@ -128,6 +128,10 @@ RUSD_GAUGE(ARCHIVE_WAITING, "rusd_archive_waiting_bytes",
 		   "Bytes of WAL parts and backups awaiting archiving.")
 RUSD_GAUGE(ARCHIVE_CURRENT, "rusd_archive_current_timestamp_seconds",
 		   "When --archive-remote was last up to date.")
+RUSD_GAUGE(ARCHIVE_REVISION, "rusd_archive_revision",
+		   "Revision up to which the archive restores this member's history; 0: none, or unknown.")
+RUSD_GAUGE(ARCHIVE_REVISION_TIME, "rusd_archive_revision_timestamp_seconds",
+		   "Time up to which the archive restores this member's history; 0: none, or unknown.")
 RUSD_GAUGE(REHEARSAL_TIME, "rusd_archive_rehearsal_timestamp_seconds",
 		   "Last successful rehearsal, or first use of --archive-remote.")
 RUSD_GAUGE(REHEARSAL_FAILED, "rusd_archive_rehearsal_failed", "1 if the last rehearsal failed.")

@@ -13,6 +13,16 @@
 #include "base/format/walformat.h"
 #include "base/ipc/shmem.h"
 
+/* Whether a starting member may campaign, as far as --archive-remote is concerned [archive-15]. */
+typedef enum ArchiveHold
+{
+	ARCHIVE_HOLD_NONE,
+	ARCHIVE_HOLD_CHECKING, /* raft waits for ARCHIVE_HOLD_NS at most */
+	ARCHIVE_HOLD_SUPERSEDED
+} ArchiveHold;
+
+#define ARCHIVE_HOLD_NS UINT64_C(8000000000)
+
 typedef struct ShmPositions
 {
 	/* The next four fields are written by raft. */
@@ -59,6 +69,7 @@ typedef struct ShmPositions
 	 * start, and 0 if the log is not archived.
 	 */
 	cache_aligned _Atomic uint64_t archive_needed;
+	_Atomic uint32_t archive_hold; /* ArchiveHold; likewise */
 	/* The next three fields are written by the walwriter. */
 	cache_aligned _Atomic uint64_t written;
 	_Atomic uint64_t flushed;

@@ -213,6 +213,7 @@ typedef struct RaftEvent
 	uint64_t position; /* used in APPENDED, FLUSHED and SNAPSHOT_INSTALLED */
 	uint64_t random;   /* TICK: 64 new random bits */
 	bool is_removed;   /* TICK: this member was removed, although its log may not say so */
+	bool is_held;      /* TICK: this member must not campaign */
 	/* TICK: the applier or the reading of pages makes no progress. */
 	bool is_ill;
 	/*

@@ -1,0 +1,258 @@
+"""What a member reports as archived restores, and an archive has one live owner.  One test mounts a tmpfs, so needs root.
+
+test/cluster/archive_owner.py
+"""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+import recovery
+from archive import QUICK, Archive, restored
+from archiving import keys_of, put, reports
+from disk_full import tmpfs
+from node import Client, Node, wait_until
+from recovery import RESTORE, content, started
+
+pytestmark = pytest.mark.slow
+
+site, top = recovery.site, recovery.top
+
+
+def has(member, condition):
+    with contextlib.suppress(OSError):
+        return member.metrics().get('rusd_condition{condition="%s"}' % condition)
+
+
+def raises(member, condition):
+    wait_until(lambda: has(member, condition), condition, every=0.1)
+
+
+def archived(member, revision):
+    wait_until(lambda: member.metrics()["rusd_archive_revision"] == revision, "revision %d is archived" % revision, every=0.1)
+
+
+def copy_volumes(pods):
+    for m in pods.all:
+        m.stop()
+    for m in pods.all:
+        shutil.copytree(m.data, pods.top / m.name)
+
+
+def revert_volumes(pods):
+    for m in pods.all:
+        m.stop()
+    for m in pods.all:
+        shutil.rmtree(m.data)
+        shutil.move(pods.top / m.name, m.data)
+
+
+def choose(pods, history):
+    ended = pods.offline("choose", history.name)
+    assert ended.returncode == 0, ended.stderr
+
+
+@pytest.mark.parametrize("overtakes", [False, True], ids=["behind", "overtaking"])
+def test_reverted_volume(site, overtakes):
+    """Retention has removed the entries that both sides have in common, and the archive is two elections ahead."""
+    pods = started(site, RESTORE, "--backup-interval=1s", "--backup-keep=1")
+    pods.save(b"key-early")
+    copy_volumes(pods)
+    for _ in range(2):
+        pods.begin(1)
+        for _ in range(20):
+            pods.put(b"key-abandoned")
+        wait_until(lambda: pods.put(b"tick") and not any(b"abandoned" in content(path) for path in pods.files(".part")), "they expire", every=0.5)
+        pods.seed.stop()
+    revert_volumes(pods)
+    files = pods.files(".db") + pods.files(".part")
+    pods.hold("files-only")
+    pods.begin(1)
+    for _ in range(500 if overtakes else 1):
+        revision = pods.put(b"key-new")
+    pods.hold()
+    raises(pods.seed, "archive-stopped")
+    assert pods.seed.metrics()["rusd_archive_revision"] == 0
+    assert pods.offline("rehearse").returncode != 0
+    choose(pods, pods.histories()[0])
+    archived(pods.seed, revision)
+    assert pods.files(".db", 0) + pods.files(".part", 0) == files
+    assert pods.come_back()[0] == [b"key-early", b"key-new"]
+
+
+@pytest.mark.parametrize("count, has_backup", [(1, False), (2, True)])
+def test_superseded_data_returns(site, count, has_backup):
+    pods = started(site, RESTORE, count=count)
+    pods.save(b"key-early")
+    copy_volumes(pods)
+    pods.hold("" if has_backup else "ignore-times")
+    pods.come_back()
+    if has_backup:
+        pods.save(b"key-later")
+    revert_volumes(pods)
+    pods.hold()
+    pods.launch(*pods.all)
+    for m in pods.all:
+        raises(m, "superseded")
+    calls = len(pods.calls())
+    wait_until(lambda: len(pods.calls()) >= calls + 3 * count, "the members look again, after the bounded hold", every=0.1)
+    assert not any(m.metrics()["etcd_server_has_leader"] for m in pods.all)
+    assert all(call.startswith("lsf") for call in pods.calls()[calls:])
+    assert pods.offline("choose", pods.histories()[0].name[:-16] + "0" * 16).returncode == 1
+    choose(pods, pods.histories()[0])
+    pods.settle()
+    archived(pods.seed, pods.put(b"key-chosen"))
+    assert pods.come_back()[0] == [b"key-chosen", b"key-early"]
+
+
+def test_bucket_stops_no_cluster(site):
+    """It hangs at the start, and later shows a successor."""
+    pods = started(site)
+    pods.seed.stop()
+    pods.hold(".")
+    pods.begin(1)
+    (pods.archive / ("00000002" + pods.histories()[0].name[8:-16] + "1" * 16)).mkdir()
+    pods.hold()
+    raises(pods.seed, "archive-failing")
+    pods.put(b"key-1")
+    os.kill(pods.seed.of_kind("applier")[0], signal.SIGKILL)
+    pods.seed.tells("reinitializing shared memory", "the node restarts its processes")
+    pods.settle()
+    pods.put(b"key-2")
+
+
+def test_cluster_with_data_gets_the_same_flags(site):
+    original = started(site, RESTORE)
+    other = site(1, "--archive-remote=")
+    other.begin(1)
+    other.seed.stop()
+    other.seed.flags.remove("--archive-remote=")
+    other.begin(1)
+    raises(other.seed, "archive-stopped")
+    other.put(b"key-other")
+    other.seed.stop()
+    original.save(b"key-original")
+    assert original.come_back()[0] == [b"key-original"]
+
+
+@pytest.mark.parametrize("pattern", ["*", "*/*.db", "*/*.part"])
+def test_outside_deletion(site, pattern):
+    pods = started(site, RESTORE)
+    revision = pods.put(b"key-1")
+    archived(pods.seed, revision)
+    for path in pods.archive.glob(pattern):
+        path.rename(pods.top / path.name)
+    wait_until(lambda: any(b"key-1" in content(path) for path in pods.archive.glob("*/*.db")), "a backup replaces the files", every=0.1)
+    archived(pods.seed, revision)
+    reports(pods.seed)
+    assert pods.come_back()[0] == [b"key-1"]
+
+
+def test_password_changes_while_running(site, top):
+    def use(password):
+        obscured = subprocess.check_output(["rclone", "obscure", password], text=True)
+        (top / "next").write_text("[safe]\ntype = crypt\nremote = %s\nfilename_encryption = off\npassword = %s" % (top / "archive", obscured))
+        (top / "next").rename(top / "rclone.conf")
+
+    use("first")
+    pods = site(1, RESTORE, "--archive-remote=safe:")
+    pods.seed.environment = {**pods.seed.environment, "RCLONE_CONFIG": str(top / "rclone.conf")}
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-1"))
+    use("second")
+    wait_until(lambda: pods.seed.logged("archived files are unreadable"), "the change is noticed", every=0.1)
+    archived(pods.seed, pods.put(b"key-2"))
+    assert pods.come_back()[0] == [b"key-1", b"key-2"]
+
+
+def test_followers_verify_in_batches_and_take_over(site):
+    pods = started(site, RESTORE, count=3)
+
+    def batches(member):
+        return [call for call in pods.calls() if "immutable" in call and member.stored in call and call.count(".part") > 5]
+
+    leader, = [m for m in pods.all if m.metrics()["etcd_server_is_leader"]]
+    followers = [m for m in pods.all if m is not leader]
+    calls = len(pods.calls())
+    wait_until(lambda: pods.put(b"tick") and all(batches(m) for m in followers), "the followers defer", every=0.5)
+    assert sum("files-only" in call for call in pods.calls()[calls:]) < sum("immutable" in call for call in pods.calls()[calls:])
+    pods.hold(leader.stored)
+    revision = pods.save(b"key-kept")
+    for m in followers:
+        archived(m, revision)
+    assert leader.metrics()["rusd_archive_revision"] < revision
+    pods.hold()
+
+
+def test_parts_pass_a_slow_backup(site):
+    pods = started(site, "--backup-interval=1s")
+    pods.hold("ignore-times")
+    calls = len(pods.calls())
+    wait_until(lambda: any("ignore-times" in call for call in pods.calls()[calls:]), "a backup hangs", every=0.1)
+    archived(pods.seed, pods.put(b"key-1"))
+    calls = len(pods.calls())
+    wait_until(lambda: any("alive-" in call for call in pods.calls()[calls:]), "a heartbeat", every=0.1)
+    pods.hold()
+
+
+def test_long_replay_brings_a_backup(site):
+    pods = started(site, "--quota-backend-bytes=%d" % (16 << 20))
+    with pods.client() as client:
+        for _ in range(20):
+            client.put(b"key", os.urandom(100) * 10000)
+    wait_until(lambda: len(pods.files(".db")) == 2, "an early backup", every=0.1)
+
+
+@pytest.mark.parametrize("flag", ["--archive-dir", "--archive-remote"])
+def test_backup_larger_than_the_free_space(program, ctl, top, flag):
+    with tmpfs(512) as place, Node(program, ["--wal-segment-size=8MiB", "--archive-command=true", *QUICK], directory=place) as node:
+        keys = [b"key-%03d" % i for i in range(100)]
+        with contextlib.closing(Client(node.endpoint)) as client:
+            for key in keys:
+                client.put(key, os.urandom(1000) * 1000)
+        wait_until(lambda: len(list(pathlib.Path(node.stored).glob("archive/*part"))) == 0, "the WAL has left the volume", every=0.1)
+        node.stop()
+        with open(place + "/filler", "wb") as filler:
+            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(place).free - (64 << 20))
+        archive = Archive(ctl, str(top / "archive"))
+        node.flags += ["%s=%s" % (flag, archive.place), "--archive-command=", "--backup-interval=1h"]
+        node.start()
+        archived(node, len(keys) + 1)
+        backup, = top.glob("archive/**/*.db")
+        assert backup.stat().st_size > 10**8
+        assert '"totalKey":%d' % len(keys) in subprocess.check_output([ctl, "snapshot", "status", "-w", "json", backup], text=True)
+
+
+def test_spool(program, ctl, top):
+    """A job keeps moving everything off site."""
+    spool, away = Archive(ctl, str(top / "spool")), Archive(ctl, str(top / "away"))
+
+    def move():
+        for path in pathlib.Path(spool.place).glob("[!.]*"):
+            path.rename(top / "away" / path.name)
+
+    with Node(program, ["--archive-dir=" + spool.place, "--backup-interval=24h", *QUICK]) as node:
+        for key in b"a", b"b":
+            archived(node, put(node, key))
+            move()
+        reports(node, "archive-behind")
+        for key in b"key-c", b"key-d", b"key-e":
+            put(node, key)
+            wait_until(lambda key=key: any(key in content(path) for path in top.glob("spool/*.part")), "archiving goes on", every=0.1)
+            move()
+        assert len(away.files(".db")) <= 2 and node.metrics()["rusd_archive_revision"] == 0
+    with restored(away, program) as copy:
+        assert len(keys_of(copy)) == 5
+
+
+def test_snap_db_after_a_stop(program):
+    with Node(program, ["--snap-db-interval=1h"]) as node:
+        path = pathlib.Path(node.stored, "snap", "db")
+        wait_until(path.exists, "the first version", every=0.1)
+        put(node, b"key-last")
+        node.stop()
+        assert b"key-last" in path.read_bytes()

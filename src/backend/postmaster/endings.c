@@ -220,7 +220,8 @@ helper_has_failed(int wait_status)
 
 	if (WIFSIGNALED(wait_status))
 		return WTERMSIG(wait_status) != SIGTERM;
-	return status != 0 && status != EXIT_REMOVED && status != EXIT_FORCE && status != EXIT_MAY_STOP;
+	return status != 0 && status != EXIT_REMOVED && status != EXIT_FORCE &&
+		   status != EXIT_FORCE_UNCOMPARED && status != EXIT_MAY_STOP;
 }
 
 static void
@@ -258,11 +259,13 @@ child_ended(Child *child, int wait_status)
 			}
 		}
 		if (ended.kind == PROC_RECONCILER && WIFEXITED(wait_status) &&
-			WEXITSTATUS(wait_status) == EXIT_FORCE && node.state == NODE_RUN &&
-			node.has_force_request)
+			(WEXITSTATUS(wait_status) == EXIT_FORCE ||
+			 WEXITSTATUS(wait_status) == EXIT_FORCE_UNCOMPARED) &&
+			node.state == NODE_RUN && node.has_force_request)
 		{
 			log_warn("restarting for rusdctl force-new-cluster");
 			node.orders.must_force = true;
+			node.orders.is_uncompared = WEXITSTATUS(wait_status) == EXIT_FORCE_UNCOMPARED;
 			node_begin_kill(NODE_CRASHED);
 		}
 		if (ended.kind == PROC_RECONCILER && WIFEXITED(wait_status) &&

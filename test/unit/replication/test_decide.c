@@ -67,6 +67,7 @@ pick_empty_member(StartFacts *f)
 	f->is_removed = is_auto && pick(2);
 	f->is_seed = !f->is_removed && pick(2);
 	f->has_unnamed_sign = pick(2);
+	f->has_snapshot = pick(2);
 	f->archive = pick(ARCHIVE_RESTORABLE + 1);
 	f->archived_index = f->archive >= ARCHIVE_OCCUPIED ? pick(2) : 0;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
@@ -92,6 +93,11 @@ pick_survivor(StartFacts *f)
 									   PEER_UNREACHABLE, PEER_STALLED, PEER_REJECTED};
 
 	f->is_removed = pick(2);
+	f->lacks_store = pick(2);
+	f->lacks_entries = pick(2);
+	f->has_stale_flag = f->mode == MODE_FORCE_LOCAL && pick(2);
+	f->is_only_voter = pick(2);
+	f->archive = pick(2) ? ARCHIVE_FAULTY : ARCHIVE_EMPTY;
 	f->has_majority = pick(2);
 	f->is_overdue = pick(2);
 	f->archived_index = pick(3);
@@ -103,6 +109,13 @@ pick_survivor(StartFacts *f)
 		f->peers[i].last_term = pick(2);
 		f->peers[i].last_index = pick(2);
 	}
+}
+
+static void
+pick_joining_member(StartFacts *f)
+{
+	for (int i = 1; i < f->listed; i++)
+		f->peers[i].state = pick(PEER_STATE_COUNT);
 }
 
 static int
@@ -124,11 +137,12 @@ check_new_history(const StartFacts *f, StartDecision d)
 					f->peers[2].sign != SIGN_NONE || COUNT(HAS_SIGN, HAS_SIGN) > 0;
 
 	REQUIRE(f->has_round && !f->is_removed && COUNT(KNOWS, KNOWS) + COUNT(ETCD, ETCD) == 0);
+	REQUIRE(!f->has_snapshot || d.action == START_RESTORE);
 	if (d.reason == REASON_LATE_FOUNDER)
 	{
 		REQUIRE(f->mode == MODE_NEW && COUNT(HALF_JOINED, LED) == 0);
-		REQUIRE(COUNT(EXPECTS, EXPECTS) > 0 ||
-				(f->peers[1].sign == SIGN_CALLING && f->peers[f->listed - 1].sign == SIGN_CALLING));
+		REQUIRE(COUNT(EXPECTS, EXPECTS) > 0 || (!f->forbids && f->peers[1].sign == SIGN_CALLING &&
+												f->peers[f->listed - 1].sign == SIGN_CALLING));
 		return;
 	}
 	if (f->mode == MODE_AUTO)
@@ -147,6 +161,7 @@ check_new_history(const StartFacts *f, StartDecision d)
 		return;
 	REQUIRE(!has_sign && f->archive == ARCHIVE_EMPTY && COUNT(HALF_JOINED, KNOWS) == 0);
 	REQUIRE(f->mode == MODE_NEW || COUNT(SELF, EMPTY) == f->listed);
+	REQUIRE(COUNT(REJECTED, REJECTED) == 0 || f->is_confirmed);
 	REQUIRE(COUNT(STALLED, STALLED) == 0 || (f->is_overdue && COUNT(SELF, EMPTY) == 2));
 }
 
@@ -155,7 +170,11 @@ check_force(StartFacts *f)
 {
 	const PeerFacts *own = &f->peers[f->own];
 
-	REQUIRE(f->mode == MODE_FORCE && f->is_ordered && !f->is_removed && !f->has_majority);
+	REQUIRE(!f->lacks_store && !f->lacks_entries && !f->has_stale_flag && !f->is_removed);
+	if (f->mode == MODE_FORCE_LOCAL)
+		return;
+	REQUIRE(f->mode == MODE_FORCE && f->is_ordered && !f->has_majority);
+	REQUIRE((f->archive == ARCHIVE_FAULTY) == (start_decide(f).reason == REASON_FORCE_UNCOMPARED));
 	REQUIRE(COUNT(STALLED, REJECTED) + COUNT(LED, LED) == 0);
 	REQUIRE(f->is_overdue || COUNT(CLOSED, UNREACHABLE) == 0);
 	REQUIRE(f->archived_index <= own->last_index);
@@ -176,6 +195,13 @@ follow_force_advice(StartFacts *f, StartDecision d)
 {
 	if (d.reason == REASON_FORCE_EXPIRED)
 		f->is_ordered = true;
+	else if (d.reason == REASON_FORCE_STALE_FLAG)
+	{
+		f->has_stale_flag = false;
+		f->mode = MODE_FORCE;
+	}
+	else if (d.reason == REASON_FORCE_NO_STORE || d.reason == REASON_FORCE_REPAIRING)
+		f->lacks_store = f->lacks_entries = false;
 	else if (d.reason == REASON_FORCE_PROBING)
 		f->is_overdue = true;
 	else if (d.reason == REASON_FORCE_STALLED || d.reason == REASON_FORCE_REJECTED)
@@ -225,6 +251,10 @@ follow_advice(StartFacts *f, StartDecision d)
 		f->call = LEADER_CALLS;
 	else if (d.reason == REASON_NOT_REPLACED || d.reason == REASON_RAN_BEFORE)
 		f->peers[d.peer].state = PEER_EXPECTS;
+	else if (d.reason == REASON_OTHER_MEMBERS || d.reason == REASON_NO_CLUSTER)
+		f->peers[0].state = PEER_EXPECTS;
+	else if (d.reason == REASON_SNAP_DB)
+		f->has_snapshot = false;
 	else if (d.reason == REASON_REMOVED)
 		f->is_removed = false;
 	else if (d.reason == REASON_FORBIDDEN)
@@ -252,12 +282,13 @@ check_combination(StartFacts *f)
 	is_reached[d.reason] = true;
 	if (d.reason == REASON_STALLED)
 		REQUIRE(!f->is_overdue || COUNT(SELF, EMPTY) < 2);
+	REQUIRE(d.reason != REASON_REJECTED || !f->is_confirmed);
 	for (int steps = 0; d.action <= START_REFUSE; steps++)
 	{
 		REQUIRE((d.action == START_WAIT) == (*advice[d.reason] == '\0'));
 		/* The cluster needs no forcing, or not here. */
 		if (d.reason == REASON_FORCE_HAS_LEADER || d.reason == REASON_FORCE_MAJORITY ||
-			d.reason == REASON_FORCE_REMOVED)
+			d.reason == REASON_FORCE_REMOVED || d.reason == REASON_FORCE_NO_MEMBER)
 			return;
 		if (!follow_force_advice(f, d))
 			(d.action == START_WAIT ? let_time_pass : follow_advice)(f, d);
@@ -267,6 +298,10 @@ check_combination(StartFacts *f)
 	}
 	if (d.action == START_FORCE)
 		check_force(f);
+	else if (d.action == START_RUN)
+		REQUIRE(f->is_only_voter && !f->lacks_store);
+	else if (f->mode == MODE_EXISTING)
+		REQUIRE(d.action == START_JOIN && f->peers[d.peer].state == PEER_EXPECTS);
 	else if (d.action != START_JOIN)
 		check_new_history(f, d);
 	else
@@ -291,7 +326,10 @@ all_decisions_are_safe_and_lead_to_a_start(void **state)
 		f.mode = pick(MODE_FORCE + 1);
 		f.listed = 1 + pick(MEMBERS);
 		f.is_ordered = pick(2);
-		(f.mode == MODE_FORCE ? pick_survivor : pick_empty_member)(&f);
+		if (f.mode == MODE_EXISTING)
+			pick_joining_member(&f);
+		else
+			(f.mode >= MODE_FORCE_LOCAL ? pick_survivor : pick_empty_member)(&f);
 		check_combination(&f);
 		count++;
 	} while (next_combination());

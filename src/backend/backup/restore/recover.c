@@ -423,15 +423,17 @@ recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 	catalog_free(&catalog);
 }
 
-uint64_t
-recover_archived_index(uint64_t history_id)
+bool
+recover_archived_index(uint64_t history_id, uint64_t *index)
 {
 	ArchiveReply reply = {.history_id = history_id};
 	pid_t parent = getpid(), pid;
 	int ends[2];
+	bool is_read;
 
+	*index = 0;
 	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
-		return 0;
+		return true;
 	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
 		log_stop("could not fork", LOG_TEXT("kind", "restore"), LOG_ERRNO(errno));
 	if (pid == 0)
@@ -448,9 +450,12 @@ recover_archived_index(uint64_t history_id)
 	close(ends[1]);
 	while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 		;
-	if (read(ends[0], &reply, sizeof(reply)) != sizeof(reply) || reply.state == ARCHIVE_FAULTY)
+	is_read =
+		read(ends[0], &reply, sizeof(reply)) == sizeof(reply) && reply.state != ARCHIVE_FAULTY;
+	if (!is_read)
 		log_warn("could not check whether the archive has later writes than this member",
 				 LOG_TEXT("error", reply.text[0] != '\0' ? reply.text : "timed out"));
 	close(ends[0]);
-	return reply.last_index;
+	*index = reply.last_index;
+	return is_read;
 }

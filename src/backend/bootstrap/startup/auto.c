@@ -16,6 +16,7 @@
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/archivehelper.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/remote.h"
@@ -129,9 +130,18 @@ prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 		describe_last_write(candidate);
 }
 
+/* The operator may change these while the member waits. */
+static void
+gather_files(StartFacts *facts)
+{
+	facts->is_ordered = order_is_fresh(my_fs, BOOTSTRAP_FILE);
+	facts->has_snapshot = snapdb_examine(my_fs, &(uint64_t){0}) == SNAPDB_OWN;
+}
+
 static void
 gather_settings(Candidate *candidate)
 {
+	gather_files(&candidate->facts);
 	candidate->facts.forbids = !config.allow_bootstrap;
 	candidate->facts.restores = config.restore_from_archive;
 	candidate->facts.has_target =
@@ -156,6 +166,7 @@ probe_next(Candidate *candidate, const NodeBootstrap *founder, uint64_t now_ns)
 					 .report = report,
 					 .error = error};
 	bool runs = seen.outcome == PROBE_ANSWERED && report->state == PROBE_MEMBER;
+	ConfigUrl url;
 
 	/* etcd rejects probes, but has a member list. */
 	if (founder != NULL && is_listed && (runs || seen.outcome == PROBE_REJECTED))
@@ -163,6 +174,10 @@ probe_next(Candidate *candidate, const NodeBootstrap *founder, uint64_t now_ns)
 	/* A leader that calls adds this member itself, under the candidate id. */
 	else if (runs && report->leader_id != 0 && (founder != NULL || now_ns >= candidate->listen_ns))
 		remote_find_own(target, &(NodeBootstrap){.cluster_id = report->cluster_id}, &seen);
+	/* Without TLS a survivor would answer, so this is a proxy whose member has not started. */
+	if (founder != NULL && seen.outcome == PROBE_REJECTED &&
+		config_urls(target->urls[0], &url, 1) == 1 && !config_url_has_tls(&url))
+		seen.outcome = PROBE_UNREACHABLE;
 	candidate_take_sighting(candidate, &seen, now_ns);
 }
 
@@ -225,7 +240,7 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 			probe_next(candidate, founder, now_ns);
 		else if (now_ns >= candidate->round_ns)
 		{
-			candidate->facts.is_ordered = order_is_fresh(my_fs, BOOTSTRAP_FILE);
+			gather_files(&candidate->facts);
 			if (founder == NULL)
 				archive_helper_look(candidate, false);
 			action = candidate_step(candidate, now_ns);
@@ -241,7 +256,7 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 			_exit(EXIT_STOP);
 		}
 		if (force_is_requested(my_fs))
-			force_settle(my_fs, false, "this member was removed from its cluster");
+			force_settle_for(my_fs, false, REASON_FORCE_REMOVED);
 		publish_candidate(candidate);
 	}
 	waiting_end();
@@ -275,6 +290,12 @@ founder_wait(const InitialCluster *cluster, const NodeBootstrap *start)
 		(void) kill(getppid(), SIGURG);
 	}
 	await_decision(candidate, start);
+	for (int i = 0; i < candidate->facts.listed; i++)
+		if (candidate->facts.peers[i].state == PEER_STALLED ||
+			candidate->facts.peers[i].state == PEER_REJECTED)
+			log_warn("bootstrapping without knowing whether a listed member has data",
+					 LOG_TEXT("url", candidate->peers[i].url),
+					 LOG_TEXT("error", candidate->peers[i].detail));
 }
 
 /*

@@ -19,7 +19,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/startup/startup.h"
 #include "replication/history/fence.h"
-#include "replication/membership/force.h"
+#include "replication/membership/decide.h"
 #include "replication/raft/raft.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/transfer/transfer.h"
@@ -639,50 +639,53 @@ make_changes(Force *force, const NodeRecovered *found)
 	return true;
 }
 
-bool
-node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, size_t message_size)
+/* Adds what recovery has found to the facts. */
+static bool
+node_may_force(const Shm *shm, FileOps *fs, StartFacts *facts, char *message, size_t message_size)
 {
 	const NodeRecovered *found = shm->recovered;
 	VoteFloor last = {term_untagged(found->last_term), found->last_index};
+	bool is_behind = vote_floor_is_below(last, found->state.floor);
+	char id[17], text[START_TEXT_BYTES];
+	StartDecision decision;
 
-	if (shm_store_is_missing(shm))
+	facts->mode = MODE_FORCE_LOCAL;
+	facts->lacks_store = shm_store_is_missing(shm);
+	facts->lacks_entries = is_behind && wal_has_set_aside(fs);
+	decision = start_decide(facts);
+	if (decision.action != START_FORCE)
 	{
-		snprintf(message, message_size, FORCE_WITHOUT_STORE);
-		return false;
+		snprintf(id, sizeof(id), "%" PRIx64, found->member_id);
+		start_explain(decision.reason, id, "", "", text);
+		snprintf(message, message_size, "%s", text);
 	}
-	if (!vote_floor_is_below(last, found->state.floor))
-		return true;
-	if (wal_has_set_aside(fs))
-	{
-		snprintf(message, message_size,
-				 "this member has not finished repairing its WAL, and lacks entries: use another "
-				 "member, or run \"rusdctl salvage\"; to accept the loss, move "
-				 "wal/" WAL_SET_ASIDE_PREFIX "* to another directory");
-		return false;
-	}
-	log_warn("this member has not caught up since a WAL repair, and may lack acknowledged writes",
-			 LOG_UNSIGNED("last-index", found->last_index));
-	return true;
+	else if (is_behind)
+		log_warn(
+			"this member has not caught up since a WAL repair, and may lack acknowledged writes",
+			LOG_UNSIGNED("last-index", found->last_index));
+	return decision.action == START_FORCE;
+}
+
+bool
+node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, size_t message_size)
+{
+	return node_may_force(shm, fs, &(StartFacts){0}, message, message_size);
 }
 
 Status
-node_force_single(Shm *shm, FileOps *fs, uint32_t *removed, char *message, size_t message_size)
+node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed, char *message,
+				  size_t message_size)
 {
 	const NodeRecovered *found = shm->recovered;
 	HardState hard_state = found->hard_state;
 	Force force;
+	StartFacts facts = {.has_stale_flag = has_stale_flag,
+						.is_removed = !make_changes(&force, found)};
 	Status status = RUSD_OK;
 
 	*removed = 0;
-	if (!node_may_stand_alone(shm, fs, message, message_size))
+	if (!node_may_force(shm, fs, &facts, message, message_size))
 		status = RUSD_INVALID;
-	else if (!make_changes(&force, found))
-	{
-		snprintf(message, message_size,
-				 "member %" PRIx64 " is not among the members of its cluster, or was removed",
-				 found->member_id);
-		status = RUSD_INVALID;
-	}
 	else if ((status = fence_prepare(shm, fs)) != RUSD_OK)
 		snprintf(message, message_size,
 				 "could not save the URL of the witness in order to fence it");

@@ -45,9 +45,7 @@ remote_fail(char *error, const char *why)
 static Status
 remote_has_etcd_data(char *error)
 {
-	snprintf(error, REMOTE_ERROR_SIZE,
-			 "a member in --initial-cluster has etcd's data, but this one is empty: check "
-			 "--data-dir; a takeover needs the data of all members, and rusd cannot join etcd");
+	snprintf(error, REMOTE_ERROR_SIZE, "peer has etcd's data");
 	return RUSD_INVALID;
 }
 
@@ -182,23 +180,6 @@ join_match(const InitialCluster *initial, const RemoteCluster *cluster, const Re
 	return RUSD_OK;
 }
 
-/*
- * A member reports its name to the cluster when it first runs.  If the cluster already knows the
- * name of this member, the member has run before, and has lost its data.  It must not vote, because
- * it has also lost entries that it had acknowledged.
- */
-static Status
-check_not_started(const RemoteMember *own, char error[REMOTE_ERROR_SIZE])
-{
-	if (own->name[0] == '\0')
-		return RUSD_OK;
-	snprintf(error, REMOTE_ERROR_SIZE,
-			 "member %" PRIx64 " has already been bootstrapped, but its data is missing: mount "
-			 "its volume, or remove and re-add the member",
-			 own->id);
-	return RUSD_INVALID;
-}
-
 /* Asks at the member's URLs until one responds.  Returns RUSD_INVALID if it has etcd's data. */
 static Status
 join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster *cluster,
@@ -234,51 +215,50 @@ join_ask_member(const ConfigUrl *urls, int count, int timeout_ms, RemoteCluster 
 	return status;
 }
 
-/*
- * Asks the members in --initial-cluster which members their cluster has, and finds this member
- * among them (BOOT-23).  Returns RUSD_INVALID if no member answers, if the cluster has other
- * members, or if this member has run before.
- */
-Status
-remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
-					char error[REMOTE_ERROR_SIZE])
+/* A member reports its name to the cluster when it first runs. */
+static PeerState
+join_examine(const InitialCluster *initial, const InitialMember *peer, NodeBootstrap *start,
+			 char detail[REMOTE_ERROR_SIZE])
 {
 	RemoteCluster *cluster = LARGE_STATIC(RemoteCluster);
-	Status last = RUSD_IO;
+	const RemoteMember *own;
 	char why[REMOTE_ERROR_SIZE] = "";
+	Status status = join_ask_member(peer->urls, peer->url_count, ASK_MS, cluster, why);
 
-	/*
-	 * A member whose log is not up to date may not know this member yet.  But other members may
-	 * know it.
-	 */
-	for (uint32_t i = 0; i < initial->count; i++)
+	snprintf(detail, REMOTE_ERROR_SIZE, "no other member responded; last error: %.150s", why);
+	if (status != RUSD_OK)
+		return status == RUSD_INVALID ? PEER_ETCD : PEER_UNREACHABLE;
+	if (join_match(initial, cluster, &own, detail) != RUSD_OK)
+		return PEER_FOREIGN;
+	*start = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = own->id};
+	snprintf(detail, REMOTE_ERROR_SIZE, "%" PRIx64, own->id);
+	return own->name[0] == '\0' ? PEER_EXPECTS : PEER_KNOWS;
+}
+
+StaticAssert(CONFIG_INITIAL_MEMBERS_MAX <= START_PEERS_MAX, "each listed member has its facts");
+
+Status
+remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
+					char error[START_TEXT_BYTES])
+{
+	StartFacts facts = {.mode = MODE_EXISTING};
+
+	start_explain(REASON_NO_CLUSTER, "", "", "--initial-cluster names no other member", error);
+	for (const InitialMember *peer = initial->members; peer < initial->members + initial->count;
+		 peer++)
 	{
-		Status status;
-		const RemoteMember *own;
+		char detail[REMOTE_ERROR_SIZE];
+		StartDecision decision;
 
-		if (&initial->members[i] == initial->own)
+		if (peer == initial->own)
 			continue;
-		status = join_ask_member(initial->members[i].urls, initial->members[i].url_count, ASK_MS,
-								 cluster, why);
-		if (status == RUSD_OK)
-			status = join_match(initial, cluster, &own, why);
-		if (status == RUSD_OK)
-			status = check_not_started(own, why);
-		if (status == RUSD_OK)
-			*start = (NodeBootstrap){.cluster_id = cluster->cluster_id, .member_id = own->id};
-		if (status == RUSD_OK)
+		facts.peers[facts.listed++].state = join_examine(initial, peer, start, detail);
+		decision = start_decide(&facts);
+		if (decision.action == START_JOIN)
 			return RUSD_OK;
-		if (status == RUSD_INVALID)
-		{
-			last = RUSD_INVALID;
-			snprintf(error, REMOTE_ERROR_SIZE, "%s", why);
-		}
+		if (decision.peer == facts.listed - 1 || decision.reason == REASON_NO_CLUSTER)
+			start_explain(decision.reason, peer->urls[0].text, "", detail, error);
 	}
-	if (last != RUSD_INVALID)
-		snprintf(error, REMOTE_ERROR_SIZE, "cannot fetch cluster info from peer urls: %s%.150s",
-				 initial->count > 1 ? "no other member responded; last error: "
-									: "--initial-cluster names no other member",
-				 why);
 	return RUSD_INVALID;
 }
 

@@ -140,18 +140,8 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 {
 	NodeBootstrap start;
 	uint32_t version = 0;
-	uint64_t index;
 	Status status;
 
-	/* An empty store's snapshot would replace what may be the last copy [archive-9]. */
-	if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
-	{
-		log_error("this member has lost its data, but member/snap/db has a snapshot of it: move "
-				  "that file out of the data directory, then restore it with rusdctl snapshot "
-				  "restore, or start again for an empty cluster",
-				  LOG_TEXT("data-dir", config.data_dir));
-		_exit(EXIT_STOP);
-	}
 	founders_make(cluster, &start);
 	if (config_is_auto())
 	{
@@ -192,7 +182,7 @@ static Status
 join_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t message_size)
 {
 	NodeBootstrap start = {.entry_count = 0};
-	char error[REMOTE_ERROR_SIZE] = "";
+	char error[START_TEXT_BYTES];
 
 	if (remote_cluster_join(cluster, &start, error) != RUSD_OK)
 	{
@@ -298,18 +288,9 @@ static Status
 force_new_cluster(Shm *shm, char *message, size_t message_size)
 {
 	uint32_t removed;
-	Status status;
+	Status status = node_force_single(shm, my_fs, force_flag_is_stale(shm->recovered), &removed,
+									  message, message_size);
 
-	if (force_flag_is_stale(shm->recovered))
-	{
-		(void) snprintf(
-			message, message_size,
-			"--force-new-cluster is still set from the previous start, and would remove "
-			"the other members and lose their newer writes: start without the flag; if the "
-			"quorum is lost again, then run rusdctl force-new-cluster");
-		return RUSD_INVALID;
-	}
-	status = node_force_single(shm, my_fs, &removed, message, message_size);
 	if (status == RUSD_OK && removed > 0)
 		log_warn("forced a new single-member cluster: remove --force-new-cluster before the next "
 				 "startup",
@@ -324,19 +305,22 @@ force_new_cluster(Shm *shm, char *message, size_t message_size)
 
 /* If the node dies before the outcome is recorded, the reconciler finds a single voter. */
 static Status
-apply_force_request(Shm *shm, char *message, size_t message_size)
+apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_size)
 {
-	char outcome[FORCE_OUTCOME_BYTES];
+	char outcome[FORCE_OUTCOME_BYTES], warning[START_TEXT_BYTES] = "";
 	uint32_t removed;
-	Status status = node_force_single(shm, my_fs, &removed, message, message_size);
+	Status status = node_force_single(shm, my_fs, false, &removed, message, message_size);
 
+	if (is_uncompared)
+		start_explain(REASON_FORCE_UNCOMPARED, "", "", "", warning);
 	(void) snprintf(
 		outcome, sizeof(outcome),
 		"%" PRIu32 " other members were removed; declared members rejoin if they are empty, "
-		"or after rusdctl set-aside (check the list with rusdctl member declare)%s",
+		"or after rusdctl set-aside (check the list with rusdctl member declare)%s%s%.240s",
 		removed,
 		*config.archive_dir != '\0' ? "; archiving stops until all members have a new --archive-dir"
-									: "");
+									: "",
+		is_uncompared ? "; WARNING: " : "", warning);
 	force_settle(my_fs, status == RUSD_OK, status == RUSD_OK ? outcome : message);
 	/* RUSD_INVALID: this member is not in its own configuration yet, and nothing was changed. */
 	return status == RUSD_INVALID ? RUSD_OK : status;
@@ -447,7 +431,7 @@ startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
 	if (status == RUSD_NOT_FOUND)
 		status = bootstrap(shm, orders, handler, message, sizeof(message));
 	else if (status == RUSD_OK && orders->must_force && force_is_requested(my_fs))
-		status = apply_force_request(shm, message, sizeof(message));
+		status = apply_force_request(shm, orders->is_uncompared, message, sizeof(message));
 	/* After a crash of the running node its cluster may have new members. */
 	else if (status == RUSD_OK && config.force_new_cluster && !is_after_crash)
 		status = force_new_cluster(shm, message, sizeof(message));

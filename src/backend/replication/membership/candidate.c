@@ -145,7 +145,8 @@ classify_running(const Candidate *c, const ProbeReport *report, const Sighting *
 		if (!is_restored && report->last_term <= BOOTSTRAP_TERM)
 			return PEER_EMPTY;
 		if (!is_restored && report->cluster_id == c->founded_id &&
-			seen->standing != STANDING_ABSENT)
+			(c->facts.forbids ? seen->standing == STANDING_UNSTARTED
+							  : seen->standing != STANDING_ABSENT))
 			return PEER_EXPECTS;
 		return report->token != c->report.token ? PEER_FOREIGN : PEER_SURVIVOR;
 	}

@@ -106,6 +106,8 @@ decide_alone(const StartFacts *f)
 	int source = sign_among(f, f->listed, f->count, SIGN_STORED);
 
 	RULE(f->is_removed, REMOVED);
+	/* [archive-9] */
+	RULE(f->has_snapshot && (!f->restores || overrides_signs(f)), SNAP_DB);
 	RULE(overrides_signs(f), BOOTSTRAP);
 	RULE(f->forbids && !f->restores, FORBIDDEN);
 	if (source != START_NO_PEER || f->has_unnamed_sign)
@@ -121,6 +123,7 @@ decide_alone(const StartFacts *f)
 	RULE(f->has_target, NO_BACKUP);
 	RULE(f->forbids, FORBIDDEN);
 	RULE(f->archive != ARCHIVE_EMPTY, ARCHIVE_IN_USE);
+	RULE(f->has_snapshot, SNAP_DB);
 	return DECISION(BOOTSTRAP, START_NO_PEER);
 }
 
@@ -205,8 +208,10 @@ decide_new(const StartFacts *f)
 	StartDecision own = decide_alone(f);
 	int callers = 0;
 
-	for (int i = 0; i < f->listed; i++)
+	/* A call does not prove that a cluster expects this member: the caller may have been removed. */
+	for (int i = 0; i < f->listed && !f->forbids; i++)
 		callers += f->peers[i].sign == SIGN_CALLING;
+	RULE(f->has_snapshot, SNAP_DB);
 	RULE(!f->has_round, LOOKING);
 	PEER_RULE(listed_in(f, IS(KNOWS)), RAN_BEFORE);
 	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
@@ -222,9 +227,25 @@ decide_new(const StartFacts *f)
 	if (!f->is_overdue || !majority_is_empty(f))
 		PEER_RULE(listed_in(f, IS(STALLED)), STALLED);
 	if (!f->is_confirmed)
+	{
+		/* A survivor rejects a new machine until DNS has the address for its certificate. */
+		PEER_RULE(listed_in(f, IS(REJECTED)), REJECTED);
 		PEER_RULE(sign_among(f, 0, f->listed, SIGN_STORED), LOOKING);
+	}
 	PEER_RULE(sign_among(f, 0, f->listed, SIGN_STORED), REMEMBERED);
 	return own;
+}
+
+static StartDecision
+decide_existing(const StartFacts *f)
+{
+	/* One is enough, because a member that lags may not know of "member add" yet. */
+	PEER_RULE(listed_in(f, IS(EXPECTS)), ADDED);
+	/* It must not vote again, because it has lost entries that it had acknowledged. */
+	PEER_RULE(listed_in(f, IS(KNOWS)), RAN_BEFORE);
+	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
+	PEER_RULE(listed_in(f, IS(FOREIGN)), OTHER_MEMBERS);
+	return DECISION(NO_CLUSTER, START_NO_PEER);
 }
 
 static StartDecision
@@ -232,6 +253,12 @@ decide_force(const StartFacts *f)
 {
 	int newest = start_newest(f);
 
+	RULE(f->has_stale_flag, FORCE_STALE_FLAG);
+	RULE(f->lacks_store, FORCE_NO_STORE);
+	RULE(f->lacks_entries, FORCE_REPAIRING);
+	RULE(f->mode == MODE_FORCE_LOCAL && f->is_removed, FORCE_NO_MEMBER);
+	RULE(f->mode == MODE_FORCE_LOCAL, FORCE);
+	RULE(f->is_only_voter, FORCE_NEEDLESS);
 	RULE(!f->is_ordered, FORCE_EXPIRED);
 	RULE(f->is_removed, FORCE_REMOVED);
 	PEER_RULE(listed_in(f, IS(LED)), FORCE_HAS_LEADER);
@@ -246,14 +273,18 @@ decide_force(const StartFacts *f)
 																  : DECISION(FORCE_TIE, newest);
 	if (!f->is_overdue)
 		PEER_RULE(listed_in(f, ABSENT), FORCE_PROBING);
+	/* The archive may be lost with the other members, and forcing does not change it. */
+	RULE(f->archive == ARCHIVE_FAULTY, FORCE_UNCOMPARED);
 	return DECISION(FORCE, START_NO_PEER);
 }
 
 StartDecision
 start_decide(const StartFacts *f)
 {
-	if (f->mode == MODE_FORCE)
+	if (f->mode == MODE_FORCE || f->mode == MODE_FORCE_LOCAL)
 		return decide_force(f);
+	if (f->mode == MODE_EXISTING)
+		return decide_existing(f);
 	return f->mode == MODE_NEW ? decide_new(f) : decide_auto(f);
 }
 

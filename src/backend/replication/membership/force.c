@@ -65,3 +65,12 @@ force_settle(FileOps *fs, bool is_done, const char *text)
 		log_stop("could not record the outcome of rusdctl force-new-cluster: remove the named file",
 				 LOG_TEXT("file", FORCE_FILE), LOG_ERRNO(-result));
 }
+
+void
+force_settle_for(FileOps *fs, bool is_done, StartReason reason)
+{
+	char text[START_TEXT_BYTES];
+
+	start_explain(reason, "", "", "", text);
+	force_settle(fs, is_done, text);
+}

@@ -126,27 +126,32 @@ force_gather(PageAccess *access, ForceCheck *check)
 	return status == RUSD_END;
 }
 
-/* Waits for the replay of the WAL.  Returns false if the request needs no decision any more. */
+/* Waits for the replay of the WAL.  Returns false if there is no need to probe the peers. */
 static bool
-force_read_own(ProbeReport *own)
+force_read_own(ForceCheck *check)
 {
+	StartFacts *facts = &check->facts;
+
 	for (; !stop_requested; reconciler_sleep(IDLE_MS))
 	{
 		bool is_known = atomic_load(&my_shm->positions->applied_index) >=
 							my_shm->recovered->hard_state.commit_index &&
-						probe_report_running(my_shm, own);
+						probe_report_running(my_shm, &check->own);
 		ControlState control;
 
 		shm_control_read(my_shm, &control);
-		if (shm_store_is_missing(my_shm) || (is_known && own->state != PROBE_MEMBER))
-			force_settle(my_fs, false, FORCE_WITHOUT_STORE);
-		else if (!is_known)
-			continue;
-		else if (control.role == ROLE_LEADER && control.voters_count == 1)
-			force_settle(my_fs, true, "this member is already the only voter");
-		else
+		facts->lacks_store =
+			shm_store_is_missing(my_shm) || (is_known && check->own.state != PROBE_MEMBER);
+		facts->is_only_voter = is_known && control.role == ROLE_LEADER && control.voters_count == 1;
+		if (facts->lacks_store || facts->is_only_voter)
+		{
+			StartDecision decision = start_decide(facts);
+
+			force_settle_for(my_fs, decision.action == START_RUN, decision.reason);
+			break;
+		}
+		if (is_known)
 			return true;
-		break;
 	}
 	return false;
 }
@@ -159,7 +164,7 @@ check_force_request(PageAccess *access, ForceCheck *check)
 		reconciler_now() + FORCE_ELECTIONS * (uint64_t) config.election_timeout * NS_PER_MS;
 	StartReason logged = REASON_COUNT;
 
-	for (; force_read_own(&check->own); reconciler_sleep(IDLE_MS))
+	for (; force_read_own(check); reconciler_sleep(IDLE_MS))
 	{
 		char text[START_TEXT_BYTES] = "could not read the members";
 
@@ -170,7 +175,7 @@ check_force_request(PageAccess *access, ForceCheck *check)
 			int peer = Max(decision.peer, 0);
 
 			if (decision.action == START_FORCE)
-				_exit(EXIT_FORCE);
+				_exit(decision.reason == REASON_FORCE ? EXIT_FORCE : EXIT_FORCE_UNCOMPARED);
 			start_explain(decision.reason, check->peers[peer].name, "", check->peers[peer].error,
 						  text);
 			if (decision.action == START_REFUSE && peer > 0 && decision.reason != logged)
@@ -403,7 +408,7 @@ read_initial_list(void)
 }
 
 does_not_return void
-reconciler_main(uint64_t (*archived_index)(uint64_t history_id))
+reconciler_main(bool (*archived_index)(uint64_t history_id, uint64_t *index))
 {
 	Reconciler *reconciler = LARGE_STATIC(Reconciler);
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
@@ -417,10 +422,10 @@ reconciler_main(uint64_t (*archived_index)(uint64_t history_id))
 		_exit(1);
 	check->facts.mode = MODE_FORCE;
 	check->facts.is_ordered = order_is_fresh(my_fs, FORCE_FILE);
-	has_request = has_request && force_read_own(&check->own);
+	has_request = has_request && force_read_own(check);
 	/* The sandbox cannot run rclone. */
-	if (has_request)
-		check->facts.archived_index = archived_index(check->own.history_id);
+	if (has_request && !archived_index(check->own.history_id, &check->facts.archived_index))
+		check->facts.archive = ARCHIVE_FAULTY;
 	confine(CONFINE_RECONCILER);
 	proposal_writer_init(&writer, my_shm, my_slot);
 	reconciler->token = probe_digest(config.initial_cluster_token);

@@ -25,7 +25,7 @@ url_is_among(const ConfigUrl *url, const ConfigUrl *others, int count)
 
 /* For --initial-cluster-state=existing: fills in the ids, or returns RUSD_INVALID. */
 extern Status remote_cluster_join(const InitialCluster *initial, NodeBootstrap *start,
-								  char error[REMOTE_ERROR_SIZE]);
+								  char error[START_TEXT_BYTES]);
 /* Looks for this member in the list of `peer`: by the ids in `wanted`, or by URL if its member id is 0. */
 extern void remote_find_own(const DeclaredMember *peer, const NodeBootstrap *wanted,
 							Sighting *seen);

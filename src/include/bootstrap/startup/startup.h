@@ -58,11 +58,11 @@ extern bool node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, siz
  * cluster, and a voter.  The whole log counts as committed, because nobody can know which entries
  * were acknowledged.
  *
- * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID if this member
- * does not belong to its cluster.
+ * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID if
+ * start_decide() refuses.
  */
-extern Status node_force_single(Shm *shm, FileOps *fs, uint32_t *removed, char *message,
-								size_t message_size);
+extern Status node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed,
+								char *message, size_t message_size);
 
 /* What the postmaster knows from the previous run of the node in this process. */
 typedef struct StartupOrders
@@ -70,6 +70,7 @@ typedef struct StartupOrders
 	bool is_restart;
 	bool without_store; /* the applier has needed a corrupt page */
 	bool must_force;    /* the reconciler has accepted "rusdctl force-new-cluster" */
+	bool is_uncompared; /* but could not read the archive */
 	/* Under --initial-cluster-state=auto: the data are those of a member that this cluster removed. */
 	bool is_removed;
 	uint64_t cluster_id;

@@ -35,7 +35,7 @@ typedef enum PeerState
 	PEER_HALF_JOINED,
 	PEER_REMOVED,
 	PEER_ETCD,
-	PEER_FOREIGN,  /* runs with another token */
+	PEER_FOREIGN,  /* runs with another token; MODE_EXISTING: with other members */
 	PEER_SURVIVOR, /* runs without a leader */
 	PEER_LED,
 	PEER_EXPECTS, /* its cluster has an unused id for this member */
@@ -87,7 +87,9 @@ typedef enum StartMode
 {
 	MODE_AUTO,
 	MODE_NEW,
-	MODE_FORCE /* the member runs, and has a request of "rusdctl force-new-cluster" */
+	MODE_EXISTING,
+	MODE_FORCE_LOCAL, /* --force-new-cluster, and the last check of an accepted request */
+	MODE_FORCE        /* the member runs, and has a request of "rusdctl force-new-cluster" */
 } StartMode;
 
 typedef struct StartFacts
@@ -101,6 +103,12 @@ typedef struct StartFacts
 	bool is_removed;       /* the directory has the data of a removed member */
 	bool has_unnamed_sign; /* its source cannot be probed */
 	bool is_ordered;       /* to bootstrap or to force, and the order has not expired */
+	bool has_snapshot;     /* member/snap/db has outlived the member's data */
+	bool lacks_store;
+	bool lacks_entries; /* a WAL repair has set them aside, and has not fetched them again */
+	bool
+		has_stale_flag; /* the previous start had --force-new-cluster too, and members have joined */
+	bool is_only_voter;
 
 	ArchiveState archive;
 	uint64_t archived_index; /* where it ends in the history of start_newest(); 0 if unknown */
@@ -125,7 +133,8 @@ typedef enum StartAction
 	START_BOOTSTRAP,
 	START_JOIN,
 	START_RESTORE,
-	START_FORCE
+	START_FORCE,
+	START_RUN /* there is nothing to do */
 } StartAction;
 
 typedef enum StartReason

@@ -11,15 +11,13 @@
 #define MEMBERSHIP_FORCE_H
 
 #include "base/port/fs.h"
+#include "replication/membership/decide.h"
 #include "storage/pagecache/checkpoint.h" /* FORCE_FILE */
 
 /* The outcome is one line, which begins with one of these. */
 #define FORCE_DONE "done: "
 #define FORCE_REFUSED "refused: "
 #define FORCE_OUTCOME_BYTES 512
-#define FORCE_WITHOUT_STORE                                                                        \
-	"cannot force a new cluster from a member without a usable store: use another "                \
-	"member, or run rusdctl salvage"
 
 /* An order that lies in a file expires, because the cluster may have changed since it was given. */
 #define ORDER_VALID_MINUTES 10
@@ -30,5 +28,7 @@ extern bool order_is_fresh(FileOps *fs, const char *name);
 extern bool force_is_requested(FileOps *fs);
 /* Logs the outcome and makes it durable.  Stops the node if the request would stay pending. */
 extern void force_settle(FileOps *fs, bool is_done, const char *text);
+/* The same, for a reason without placeholders. */
+extern void force_settle_for(FileOps *fs, bool is_done, StartReason reason);
 
 #endif /* MEMBERSHIP_FORCE_H */

@@ -60,7 +60,7 @@ START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a resto
 START_SECTION("The listed members, with `new`")
 START_REASON(RAN_BEFORE, "ran-before", REFUSE, "The cluster knows that this member has run",
 	"member <detail> has already been bootstrapped, but its data is missing", "mount its volume, or remove and re-add the member")
-START_REASON(LATE_FOUNDER, "late-founder", BOOTSTRAP, "The cluster runs and expects this member, or half of it calls", "the other initial members have started", "")
+START_REASON(LATE_FOUNDER, "late-founder", BOOTSTRAP, "The cluster runs and expects this member, or half of it calls and `--allow-bootstrap` is true", "the other initial members have started", "")
 START_REASON(PEER_HAS_DATA, "peer-has-data", REFUSE, "A member has other data, and the same token", HAS_NO_DATA "but <member> has the data of an earlier cluster",
 	CHECK_VOLUME ", or restore the same backup here, or join that cluster with member add and --initial-cluster-state=existing" OR_BOOTSTRAP)
 START_REASON(REINSTALL, "reinstall", BLOCK, "A member has data, and another token",
@@ -69,6 +69,13 @@ START_REASON(SOURCE_SILENT, "source-silent", BLOCK, "A member has shown data sin
 	"the member at <member> has data and connects to this member, or has shown data before, but does not respond", "start that member, or make it reachable" OR_BOOTSTRAP)
 START_REASON(STALLED, "stalled", BLOCK, "A probe stalls; ends after 30 s if a majority is empty",
 	"the member at <member> accepts connections and may have data, but does not respond", "start the other members")
+START_REASON(REJECTED, "rejected", BLOCK, "A probe over TLS is rejected; ends after 10 s",
+	"the member at <member> may have data, but the connection is rejected (<detail>)", "correct the peer certificates or secret")
+
+START_SECTION("The listed members, with `existing`")
+START_REASON(OTHER_MEMBERS, "other-members", REFUSE, "The cluster's peer URLs are not those listed", "<detail>", "use the --initial-cluster that member add prints")
+START_REASON(NO_CLUSTER, "no-cluster", REFUSE, "No listed member returns a member list",
+	"cannot fetch cluster info from peer urls: <detail>", "check --initial-cluster, and that its members run")
 
 START_SECTION("Signs, settings and the archive")
 START_REASON(LOOKING, "looking", WAIT, "The first probes, or a member's look at its archive, are in progress", "looking for the members of --initial-cluster", "")
@@ -91,12 +98,27 @@ START_REASON(ARCHIVE_FAULT, "archive-fault", REFUSE, "The archive is unreadable,
 START_REASON(NO_BACKUP, "no-backup", BLOCK, "A recovery target is set, but nothing can be restored",
 	"--restore-to-time or --restore-to-revision cannot be met, because <detail>", "correct --archive-remote and --initial-cluster-token, or remove the target")
 START_REASON(ARCHIVE_IN_USE, "archive-in-use", REFUSE, "The archive has data that is not to be restored", HAS_NO_DATA "but <detail>", CHECK_VOLUME OR_BOOTSTRAP)
+START_REASON(SNAP_DB, "snap-db", REFUSE, "An empty store's snapshot would replace what may be the last copy",
+	"this member has lost its data, but member/snap/db has a snapshot of it",
+	"move that file out of the data directory, then restore it with rusdctl snapshot restore, or start again for an empty cluster")
 START_REASON(WILL_RESTORE, "will-restore", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> is restoring --archive-remote", "")
 START_REASON(RESTORE, "restore", RESTORE, "The seed has a backup, and has found all members empty twice", "all members are empty: <seed> is restoring --archive-remote", "")
 START_REASON(WILL_BOOTSTRAP, "will-bootstrap", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> will bootstrap the cluster", "")
 START_REASON(BOOTSTRAP, "bootstrap", BOOTSTRAP, "No other row applies", "starting an empty cluster", "")
 
+START_SECTION("Forcing, by flag or command")
+START_REASON(FORCE_STALE_FLAG, "force-stale-flag", REFUSE, "The flag was left in place, and members have joined",
+	"--force-new-cluster is still set from the previous start, and would remove the other members and lose their newer writes",
+	"start without the flag; if the quorum is lost again, then run rusdctl force-new-cluster")
+START_REASON(FORCE_NO_STORE, "force-no-store", REFUSE, "The store is corrupt, or has not arrived yet",
+	"cannot force a new cluster from a member without a usable store", "use another member, or run rusdctl salvage")
+START_REASON(FORCE_REPAIRING, "force-repairing", REFUSE, "A WAL repair is in progress", "this member has not finished repairing its WAL, and lacks entries",
+	"use another member, or run \"rusdctl salvage\"; to accept the loss, move wal/corrupt.* to another directory")
+START_REASON(FORCE_NO_MEMBER, "force-no-member", REFUSE, "The membership in its own WAL lacks this member",
+	"member <member> is not among the members of its cluster, or was removed", "use another member")
+
 START_SECTION("`rusdctl force-new-cluster`")
+START_REASON(FORCE_NEEDLESS, "force-needless", RUN, "This member leads, and no other votes", "this member is already the only voter", "")
 START_REASON(FORCE_EXPIRED, "force-expired", REFUSE, "The request is older than 10 minutes",
 	"the request has expired, and the cluster may have recovered since", "if it has not, run the command again")
 START_REASON(FORCE_REMOVED, "force-removed", REFUSE, "This member was removed", "this member was removed from its cluster", "use another member, or restore from this member's directory")
@@ -110,6 +132,8 @@ START_REASON(FORCE_ARCHIVE, "force-archive", REFUSE, "The archive is ahead of al
 START_REASON(FORCE_BEHIND, "force-behind", REFUSE, "Another member has the newest copy", "member <member> has a newer Raft log", "run the command there")
 START_REASON(FORCE_TIE, "force-tie", REFUSE, "An equal copy wins the tie", "member <member> has the same Raft log and a lower ID", "run the command there")
 START_REASON(FORCE_PROBING, "force-probing", WAIT, "A member is silent, for up to four election timeouts", "member <member> may only be starting", "")
+START_REASON(FORCE_UNCOMPARED, "force-uncompared", FORCE, "As in the next row, but the archive cannot be read within 20 s",
+	"the archive could not be read, and may have later writes than this member", "keep it, and compare its last revision once it is readable")
 START_REASON(FORCE, "force", FORCE, "No other row applies", "forcing a new cluster", "")
 
 #undef HAS_NO_DATA

@@ -334,7 +334,7 @@ all_decisions_are_safe_and_lead_to_a_start(void **state)
 		count++;
 	} while (next_combination());
 	print_message("# %" PRIu64 " combinations\n", count);
-	for (int i = 0; i < REASON_COUNT; i++)
+	for (int i = 0; i < REASON_TAKEOVER_WORKING; i++)
 		if (!is_reached[i])
 			fail_msg("reason %d is never given", i);
 }

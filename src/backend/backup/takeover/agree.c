@@ -31,10 +31,6 @@
 /* Precedes the report of a member that cannot take part. */
 #define ABSTAINS_PREFIX "abstains\n"
 
-static const char peer_finished[] =
-	"it has finished a takeover; if that was undone here, undo it on all members; if etcd had "
-	"removed this member, " REMOVED_ADVICE;
-
 StaticAssert(DECISION_TEXT_BYTES <= PROBE_EXTRA_BYTES, "a decision fits into a response");
 StaticAssert(COPY_TEXT_BYTES <= PROBE_EXTRA_BYTES, "the hashes fit into a response");
 StaticAssert(COPIES_TEXT_BYTES <= WAITING_REASON_BYTES, "a verdict fits into a reason");
@@ -85,16 +81,26 @@ publish_copy(const ReportCollector *collector, const char *reason)
 	publish_text(collector->etcd, text, reason);
 }
 
-static void
-explain_wait(char reason[WAITING_REASON_BYTES], const EtcdMember *member, const char *why)
+/* `member` may be NULL.  The result is valid until the next call. */
+static const char *
+explain_wait(StartReason why, const EtcdMember *member, const char *detail)
 {
-	char name[32] = "the member";
+	char *text = *LARGE_STATIC(char[START_TEXT_BYTES]);
+	const char *url = member != NULL && member->url_count > 0 ? member->urls[0] : "no URL";
+	char name[256];
 
-	if (member->id != 0)
-		(void) snprintf(name, sizeof(name), "member %" PRIx64, member->id);
-	(void) snprintf(reason, WAITING_REASON_BYTES,
-					"the takeover from etcd waits for %s at %.200s: %.400s", name,
-					member->url_count > 0 ? member->urls[0] : "no URL", why);
+	if (member != NULL && member->id != 0)
+		(void) snprintf(name, sizeof(name), "member %" PRIx64 " at %.200s", member->id, url);
+	else
+		(void) snprintf(name, sizeof(name), "the member at %.200s", url);
+	start_explain(why, name, "", detail, text);
+	return text;
+}
+
+static const char *
+explain_step(const char *step)
+{
+	return explain_wait(REASON_TAKEOVER_WORKING, NULL, step);
 }
 
 typedef struct ProbeResult
@@ -144,19 +150,21 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 
 /* Returns the member's response, which is valid until the next call, or NULL and an explanation. */
 static const ProbeReport *
-probe_member(const EtcdMember *member, char error[PEER_ERROR_SIZE])
+probe_member(const EtcdMember *member, StartReason *why, char error[PEER_ERROR_SIZE])
 {
 	ProbeReport *response = LARGE_STATIC(ProbeReport);
 
 	if (!probe_confined(member, response, error))
-		return NULL;
-	if (response->state != PROBE_ETCD && response->state != PROBE_MEMBER)
-		(void) snprintf(error, PEER_ERROR_SIZE,
-						"it has no data: check its --data-dir, or remove it in etcd first");
+		*why = REASON_TAKEOVER_SILENT;
+	else if (response->state != PROBE_ETCD && response->state != PROBE_MEMBER)
+		*why = REASON_TAKEOVER_EMPTY;
 	else if (response->member_id != member->id)
+	{
+		*why = REASON_TAKEOVER_FOREIGN;
 		(void) snprintf(error, PEER_ERROR_SIZE,
 						"member %" PRIx64 " of cluster %" PRIx64 " responds instead",
 						response->member_id, response->cluster_id);
+	}
 	else
 		return response;
 	return NULL;
@@ -164,12 +172,13 @@ probe_member(const EtcdMember *member, char error[PEER_ERROR_SIZE])
 
 /* Keeps the first reason of a round, unless a later one is final. */
 static void
-note_wait(ReportCollector *collector, const EtcdMember *member, const char *why)
+note_wait(ReportCollector *collector, const EtcdMember *member, StartReason why, const char *detail)
 {
-	if (collector->is_incomplete && why != peer_finished)
+	if (collector->is_incomplete && why != REASON_TAKEOVER_FINISHED)
 		return;
 	collector->is_incomplete = true;
-	explain_wait(collector->reason, member, why);
+	(void) snprintf(collector->reason, sizeof(collector->reason), "%s",
+					explain_wait(why, member, detail));
 }
 
 static Round
@@ -191,6 +200,8 @@ check_conflicts(ReportCollector *collector)
 				note_wait(collector,
 						  &collector->located
 							   ->members[a->member_id == collector->etcd->member_id ? i : k],
+						  a->cluster_id != b->cluster_id ? REASON_TAKEOVER_FOREIGN
+														 : REASON_TAKEOVER_LISTS_DIFFER,
 						  conflict);
 				continue;
 			}
@@ -235,7 +246,7 @@ take_response(ReportCollector *collector, uint32_t position, const ProbeReport *
 {
 	const EtcdMember *member = &collector->located->members[position];
 	TakeoverCopy *copy = &collector->copies[position];
-	const char *why = "its report is malformed or has no hashes: run the same rusd on all members";
+	StartReason why = REASON_TAKEOVER_MALFORMED;
 	bool has_decided = has_prefix(response->extra, DECISION_PREFIX);
 	TakeoverReport recorded;
 
@@ -243,34 +254,33 @@ take_response(ReportCollector *collector, uint32_t position, const ProbeReport *
 	if (has_finished(response) ||
 		(has_decided && collector->addresses.list != NULL &&
 		 !decision_find(response->extra, collector->etcd->member_id, &recorded)))
-		why = peer_finished;
+		why = REASON_TAKEOVER_FINISHED;
 	else if (has_decided)
 		return accept_decision(collector, response, decision);
 	else if (has_prefix(response->extra, ABSTAINS_PREFIX))
-		why = "a membership change is pending there, or etcd has removed it: see its server log";
+		why = REASON_TAKEOVER_ABSTAINS;
 	else if (copy_decode(response->extra, copy) && copy->report.member_id == member->id)
 		return ROUND_INCOMPLETE;
 	copy->report.member_id = 0;
-	note_wait(collector, member, why);
+	note_wait(collector, member, why, "");
 	return ROUND_INCOMPLETE;
 }
 
-/* For a response with an ID that etcd's member list lacks.  Returns why it blocks the takeover. */
-static const char *
-check_removed(ReportCollector *collector, const ProbeReport *response)
+/* For a response with an ID that etcd's member list lacks. */
+static void
+check_removed(ReportCollector *collector, const EtcdMember *address, const ProbeReport *response)
 {
 	const char *text = response->extra;
 	TakeoverReport report;
 
-	if (has_finished(response))
-		return peer_finished;
 	text += has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
-	if (!etcd_members_was_removed(&collector->etcd->members, response->member_id) ||
-		numbers_decode(text, &report, sizeof(report)) == NULL)
-		return "they have different member lists: check the volumes, or run etcd until all members "
-			   "are up to date";
-	collector->removed_applied = Max(collector->removed_applied, report.applied);
-	return NULL;
+	if (has_finished(response))
+		note_wait(collector, address, REASON_TAKEOVER_FINISHED, "");
+	else if (!etcd_members_was_removed(&collector->etcd->members, response->member_id) ||
+			 numbers_decode(text, &report, sizeof(report)) == NULL)
+		note_wait(collector, address, REASON_TAKEOVER_LISTS_DIFFER, "");
+	else
+		collector->removed_applied = Max(collector->removed_applied, report.applied);
 }
 
 /* [takeover-7] Finds out which of etcd's members, if any, runs at a listed address. */
@@ -282,23 +292,22 @@ probe_listed(ReportCollector *collector, const DeclaredMember *listed, Decision 
 	EtcdMember address = {.id = 0};
 	char error[PEER_ERROR_SIZE];
 	const EtcdMember *member;
-	const char *why;
 
 	addresses_assign(&address, listed);
 	if (!probe_confined(&address, response, error))
-		why = error;
+		note_wait(collector, &address, REASON_TAKEOVER_SILENT, error);
 	else if (strncmp(response->name, listed->name, sizeof(response->name)) != 0)
-		why = "it has another --name";
+		note_wait(collector, &address, REASON_TAKEOVER_MISMATCH, "--name");
 	else if (response->token != probe_digest(config.initial_cluster_token))
-		why = "it has another --initial-cluster-token";
+		note_wait(collector, &address, REASON_TAKEOVER_MISMATCH, "--initial-cluster-token");
 	else if (response->state == PROBE_EMPTY)
-		why = NULL;
+		return ROUND_INCOMPLETE;
 	else if (response->cluster_id != collector->etcd->cluster_id)
-		why = "it has data of another cluster: check the volumes and --initial-cluster";
+		note_wait(collector, &address, REASON_TAKEOVER_FOREIGN, "it has data of another cluster");
 	else if ((member = etcd_members_find(members, response->member_id)) == NULL)
-		why = check_removed(collector, response);
+		check_removed(collector, &address, response);
 	else if (collector->has_responded[member - members->members])
-		why = "it has the same member ID as another one: set the outdated copy aside";
+		note_wait(collector, &address, REASON_TAKEOVER_DUPLICATE, "");
 	else
 	{
 		uint32_t position = (uint32_t) (member - members->members);
@@ -306,8 +315,6 @@ probe_listed(ReportCollector *collector, const DeclaredMember *listed, Decision 
 		addresses_assign(&collector->located->members[position], listed);
 		return take_response(collector, position, response, decision);
 	}
-	if (why != NULL)
-		note_wait(collector, &address, why);
 	return ROUND_INCOMPLETE;
 }
 
@@ -316,18 +323,14 @@ static Round
 probe_recorded(ReportCollector *collector, uint32_t position, Decision *decision)
 {
 	const EtcdMember *member = &collector->etcd->members.members[position];
-	char error[PEER_ERROR_SIZE] = "no member in --initial-cluster has its data: check the "
-								  "volumes and the list, or remove it in etcd first";
+	char error[PEER_ERROR_SIZE] = "";
+	StartReason why = REASON_TAKEOVER_MISSING;
 	const ProbeReport *response =
-		collector->addresses.has_moved ? NULL : probe_member(member, error);
+		collector->addresses.has_moved ? NULL : probe_member(member, &why, error);
 
 	if (response != NULL)
 		return take_response(collector, position, response, decision);
-	if (collector->addresses.list == NULL)
-		(void) snprintf(error + strlen(error), sizeof(error) - strlen(error),
-						"; new peer URLs need --initial-cluster-state=auto, and all members in "
-						"--initial-cluster");
-	note_wait(collector, member, error);
+	note_wait(collector, member, why, error);
 	return ROUND_INCOMPLETE;
 }
 
@@ -375,9 +378,7 @@ gather_reports(ReportCollector *collector, Decision *decision)
 	/* After etcd's --force-new-cluster, the removed members may have continued on their own. */
 	if (round != ROUND_COMPLETE || collector->removed_applied <= last_index)
 		return round;
-	(void) snprintf(collector->reason, sizeof(collector->reason),
-					"the takeover from etcd waits, because a member that etcd has removed here has "
-					"newer data: set aside the data that you give up");
+	note_wait(collector, NULL, REASON_TAKEOVER_REMOVED_NEWER, "");
 	return ROUND_INCOMPLETE;
 }
 
@@ -425,7 +426,7 @@ update_hashes(ReportCollector *collector)
 			point = *known;
 		else
 		{
-			publish_copy(collector, "the takeover from etcd hashes this member's keys");
+			publish_copy(collector, explain_step("hashes this member's keys"));
 			if (!hashes_of_keys(collector->paths, &point))
 				return false;
 		}
@@ -462,8 +463,8 @@ choose_winner(ReportCollector *collector, Decision *decision)
 	}
 	if (result == COPIES_PENDING || result == COPIES_REFUSED)
 		return false;
-	explain_wait(collector->reason, etcd_members_find(collector->located, decision->winner),
-				 "it converts its data for all members");
+	note_wait(collector, etcd_members_find(collector->located, decision->winner),
+			  REASON_TAKEOVER_PEER_WORKING, "it converts its data for all members");
 	return true;
 }
 
@@ -471,7 +472,6 @@ bool
 agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *decision,
 			 EtcdMembers *located)
 {
-	static const char converting[] = "the takeover from etcd converts the data";
 	ReportCollector *collector = LARGE_STATIC(ReportCollector);
 
 	collector->paths = paths;
@@ -486,12 +486,12 @@ agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *de
 		(etcd->members.count == 1 && !lists_others(&collector->addresses)))
 	{
 		decision_make(decision, &collector->own.report, 1);
-		publish_text(etcd, "", converting);
+		publish_text(etcd, "", explain_step("converts the data"));
 		return true;
 	}
 	if (!hashes_summarize(paths, etcd, &collector->own.summary))
 		return false;
-	publish_copy(collector, "the takeover from etcd compares the members' Raft logs");
+	publish_copy(collector, explain_step("compares the members' Raft logs"));
 	for (;;)
 	{
 		Round round = gather_reports(collector, decision);
@@ -506,12 +506,12 @@ agree_decide(const TakeoverPaths *paths, const EtcdDirectory *etcd, Decision *de
 		publish_copy(collector, collector->reason);
 		(void) waiting_sleep(ROUND_PAUSE_MS, NULL);
 	}
-	publish_copy(collector, converting);
+	publish_copy(collector, explain_step("converts the data"));
 	return true;
 }
 
 void
-agree_abstain(const EtcdDirectory *etcd, const char *reason)
+agree_abstain(const EtcdDirectory *etcd, StartReason reason)
 {
 	const TakeoverReport report = {
 		.member_id = etcd->member_id, .cluster_id = etcd->cluster_id, .applied = etcd->applied};
@@ -523,7 +523,7 @@ agree_abstain(const EtcdDirectory *etcd, const char *reason)
 	(void) numbers_encode(&report, sizeof(report), text + strlen(text));
 	for (;;)
 	{
-		publish_text(etcd, text, reason);
+		publish_text(etcd, text, explain_wait(reason, NULL, ""));
 		(void) waiting_sleep(ABSTAIN_PAUSE_MS, NULL);
 	}
 }
@@ -550,21 +550,24 @@ agree_confirm(const EtcdDirectory *etcd, const char *decision)
 {
 	if (config.force_new_cluster)
 		return;
-	publish_text(etcd, decision, "the takeover from etcd offers the converted data");
+	publish_text(etcd, decision, explain_step("offers the converted data"));
 	for (uint32_t i = 0; i < etcd->members.count; i++)
 	{
 		const EtcdMember *member = &etcd->members.members[i];
 
 		while (member->id != etcd->member_id)
 		{
-			char error[PEER_ERROR_SIZE], reason[WAITING_REASON_BYTES];
-			const ProbeReport *response = probe_member(member, error);
+			char error[PEER_ERROR_SIZE];
+			StartReason why = REASON_TAKEOVER_PEER_WORKING;
+			const ProbeReport *response = probe_member(member, &why, error);
 
 			if (response != NULL && has_accepted(response, etcd, decision_origin(decision)))
 				break;
-			explain_wait(reason, member,
-						 response == NULL ? error : "it has not accepted the converted data yet");
-			publish_text(etcd, decision, reason);
+			publish_text(etcd, decision,
+						 explain_wait(why, member,
+									  response == NULL
+										  ? error
+										  : "it has not accepted the converted data yet"));
 			(void) waiting_sleep(ROUND_PAUSE_MS, NULL);
 		}
 	}

@@ -147,10 +147,10 @@ compare_with(const TakeoverCopy *copies, uint32_t count, const TakeoverCopy *win
 			continue;
 		if (!is_outvoted(copies, count, copy, winner))
 		{
-			explain_difference(copies, count, copy, winner,
-							   "nothing was changed: start etcd again, remove the corrupt member "
-							   "with etcdctl member remove, and repeat the takeover",
-							   text);
+			char difference[COPIES_TEXT_BYTES];
+
+			explain_difference(copies, count, copy, winner, "nothing was changed", difference);
+			start_explain(REASON_TAKEOVER_DIFFERS, "", "", difference, text);
 			return COPIES_REFUSED;
 		}
 		outvoted = copy;
@@ -170,29 +170,25 @@ copies_compare(const TakeoverCopy *copies, uint32_t count, uint64_t winner,
 			   char text[COPIES_TEXT_BYTES])
 {
 	const TakeoverCopy *best = NULL;
+	char name[32];
 
 	*text = '\0';
 	for (const TakeoverCopy *copy = copies; copy < copies + count; copy++)
 	{
 		if (copy->report.member_id == winner)
 			best = copy;
+		(void) snprintf(name, sizeof(name), "member %" PRIx64, copy->report.member_id);
 		for (uint32_t k = 0; k < count; k++)
 			if (lacks_hash(copy, &copies[k]))
-				(void) snprintf(text, COPIES_TEXT_BYTES,
-								"the takeover from etcd waits for member %" PRIx64
-								": it is hashing its keys",
-								copy->report.member_id);
+				start_explain(REASON_TAKEOVER_PEER_WORKING, name, "", "it is hashing its keys",
+							  text);
 	}
 	Check(best != NULL);
 	if (*text != '\0')
 		return COPIES_PENDING;
 	if (!best->summary.has_alarm)
 		return compare_with(copies, count, best, text);
-	(void) snprintf(
-		text, COPIES_TEXT_BYTES,
-		"etcd has a CORRUPT alarm that concerns member %" PRIx64
-		", which has the newest Raft log; nothing was changed: start etcd again, remove "
-		"the corrupt member, run etcdctl alarm disarm, and repeat the takeover",
-		winner);
+	(void) snprintf(name, sizeof(name), "member %" PRIx64, winner);
+	start_explain(REASON_TAKEOVER_ALARM, name, "", "", text);
 	return COPIES_REFUSED;
 }

@@ -67,16 +67,14 @@ read_etcd(const TakeoverPaths *paths, EtcdDirectory *etcd)
 		((etcd->members.count == 1 || config.force_new_cluster) && !etcddir_check_source(etcd)))
 	{
 		if (etcd_members_was_removed(&etcd->members, etcd->member_id))
-			agree_abstain(etcd, "etcd has removed this member: to let it rejoin, " REMOVED_ADVICE);
+			agree_abstain(etcd, REASON_TAKEOVER_REMOVED);
 		log_error("cannot take over the etcd data directory", LOG_TEXT("path", config.data_dir),
 				  LOG_TEXT("error", etcd->message));
 		return false;
 	}
 	if (etcd->pending_change != 0)
 	{
-		agree_abstain(
-			etcd, "a membership change is pending: if etcd had removed this member, " REMOVED_ADVICE
-				  "; otherwise " ETCD_RUN_AGAIN);
+		agree_abstain(etcd, REASON_TAKEOVER_PENDING);
 		log_error("cannot take over the etcd data directory: a membership change is "
 				  "pending; " ETCD_RUN_AGAIN,
 				  LOG_TEXT("path", config.data_dir), LOG_UNSIGNED("index", etcd->pending_change));

@@ -78,8 +78,6 @@ extern void addresses_encode(const EtcdMembers *members, char text[ADDRESSES_TEX
 extern void addresses_decode(const char *text, EtcdMembers *members);
 
 /* ---- agree.c ---- */
-#define REMOVED_ADVICE "wait until the others serve, stop it, and run rusdctl set-aside"
-
 /*
  * Waits until this member has won, or the winner is fenced.  Returns false if the members' data cannot
  * be taken over.  For the winner, `located` gets etcd's members with the URLs that they run at.
@@ -90,7 +88,7 @@ must_check extern bool agree_decide(const TakeoverPaths *paths, const EtcdDirect
  * For a member whose data cannot take part.  If the others wait for its response, it responds until it
  * is stopped.  Otherwise this returns.
  */
-extern void agree_abstain(const EtcdDirectory *etcd, const char *reason);
+extern void agree_abstain(const EtcdDirectory *etcd, StartReason reason);
 /* For the fenced winner: offers the decision until all other members run rusd. */
 extern void agree_confirm(const EtcdDirectory *etcd, const char *decision);
 

@@ -8,6 +8,7 @@
 #define TAKEOVER_COPIES_H
 
 #include "backup/takeover/decision.h"
+#include "replication/membership/decide.h"
 
 /* Of the key versions up to `revision` that a compaction at `compacted` would keep. */
 typedef struct KeysHash
@@ -39,7 +40,7 @@ typedef struct TakeoverCopy
 } TakeoverCopy;
 
 #define COPY_TEXT_BYTES (sizeof(TakeoverCopy) / sizeof(uint64_t) * 17 + 1)
-#define COPIES_TEXT_BYTES 700
+#define COPIES_TEXT_BYTES START_TEXT_BYTES
 
 extern void copy_encode(const TakeoverCopy *copy, char text[COPY_TEXT_BYTES]);
 must_check extern bool copy_decode(const char *text, TakeoverCopy *copy);

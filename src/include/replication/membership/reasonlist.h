@@ -1,6 +1,6 @@
 /*
  * reasonlist.h
- *	  Every result of start_decide(): START_REASON(symbol, row, action, condition, message, advice).
+ *	  Why a member starts or waits: START_REASON(symbol, row, action, condition, message, advice).
  *
  * "make docs" generates the tables of doc/starting.md from it.  <member>, <seed> and <detail> are
  * placeholders.  There is deliberately no include guard.
@@ -11,6 +11,8 @@
 #define HAS_NO_DATA "this member has no data, "
 #define CHECK_VOLUME "check that the volume is mounted"
 #define OR_BOOTSTRAP "; to start an empty cluster all the same, run rusdctl bootstrap on <seed>"
+#define WAITS_FOR "the takeover from etcd waits for <member>: "
+#define REJOIN_LATER "wait until the others serve, stop it, and run rusdctl set-aside"
 #define USE_ARCHIVE "stop each member with data, run rusdctl set-aside there, and restore the archive with --restore-from-archive or rusdctl snapshot restore --archive"
 
 START_SECTION("A leader is in reach, with `auto`")
@@ -136,9 +138,48 @@ START_REASON(FORCE_UNCOMPARED, "force-uncompared", FORCE, "As in the next row, b
 	"the archive could not be read, and may have later writes than this member", "keep it, and compare its last revision once it is readable")
 START_REASON(FORCE, "force", FORCE, "No other row applies", "forcing a new cluster", "")
 
+/* The rows above are the results of start_decide().  backup/takeover/ chooses among the rest. */
+START_SECTION("Takeover from etcd")
+START_REASON(TAKEOVER_WORKING, "takeover-working", WAIT, "This member compares, hashes, converts or offers its data",
+	"the takeover from etcd <detail>", "")
+START_REASON(TAKEOVER_PEER_WORKING, "takeover-peer-working", WAIT, "Another member has a step to finish",
+	WAITS_FOR "<detail>", "")
+START_REASON(TAKEOVER_SILENT, "takeover-silent", BLOCK, "A probe has no answer",
+	WAITS_FOR "<detail>", "start rusd there with --take-over-etcd; new peer URLs need --initial-cluster-state=auto, and all members in --initial-cluster")
+START_REASON(TAKEOVER_EMPTY, "takeover-empty", BLOCK, "One of etcd's members is empty",
+	WAITS_FOR "it has no data", "check its --data-dir, or remove it in etcd first")
+START_REASON(TAKEOVER_MISSING, "takeover-missing", BLOCK, "One of etcd's members is at none of the new URLs",
+	WAITS_FOR "no member in --initial-cluster has its data", "check the volumes and the list, or remove it in etcd first")
+START_REASON(TAKEOVER_MISMATCH, "takeover-mismatch", BLOCK, "A member has an unexpected name or token",
+	WAITS_FOR "it has another <detail>", "compare the flags of both members")
+START_REASON(TAKEOVER_FOREIGN, "takeover-foreign", BLOCK, "A member has an unexpected cluster or member ID",
+	WAITS_FOR "<detail>", "check the volumes and --initial-cluster")
+START_REASON(TAKEOVER_DUPLICATE, "takeover-duplicate", BLOCK, "Two volumes are copies of one member",
+	WAITS_FOR "it has the same member ID as another one", "set the outdated copy aside")
+START_REASON(TAKEOVER_LISTS_DIFFER, "takeover-lists-differ", BLOCK, "Two members disagree on etcd's membership",
+	WAITS_FOR "they have different member lists", "check the volumes, or run etcd until all members are up to date")
+START_REASON(TAKEOVER_MALFORMED, "takeover-malformed", BLOCK, "A report cannot be decoded",
+	WAITS_FOR "its report is malformed or has no hashes", "run the same rusd on all members")
+START_REASON(TAKEOVER_FINISHED, "takeover-finished", BLOCK, "A takeover was decided without this member",
+	WAITS_FOR "it has finished a takeover", "if that was undone here, undo it on all members; if etcd had removed this member, " REJOIN_LATER)
+START_REASON(TAKEOVER_ABSTAINS, "takeover-abstains", BLOCK, "One of the next two applies to another member",
+	WAITS_FOR "a membership change is pending there, or etcd has removed it", "see its server log")
+START_REASON(TAKEOVER_REMOVED, "takeover-removed", BLOCK, "etcd's database lists this member as removed",
+	"etcd has removed this member", "to let it rejoin, " REJOIN_LATER)
+START_REASON(TAKEOVER_PENDING, "takeover-pending", BLOCK, "etcd's WAL has a membership change that is not applied",
+	"a membership change is pending", "if etcd had removed this member, " REJOIN_LATER "; otherwise start etcd on all members, wait until it is healthy, and stop it with SIGTERM")
+START_REASON(TAKEOVER_REMOVED_NEWER, "takeover-removed-newer", BLOCK, "A removed member has continued on its own",
+	"the takeover from etcd waits, because a member that etcd has removed here has newer data", "set aside the data that you give up")
+START_REASON(TAKEOVER_DIFFERS, "takeover-differs", BLOCK, "The hashes differ, and no majority confirms the newest member's",
+	"<detail>", "start etcd again, remove the corrupt member with etcdctl member remove, and repeat the takeover")
+START_REASON(TAKEOVER_ALARM, "takeover-alarm", BLOCK, "The newest member may be corrupt",
+	"etcd has a CORRUPT alarm that concerns <member>, which has the newest Raft log; nothing was changed", "start etcd again, remove the corrupt member, run etcdctl alarm disarm, and repeat the takeover")
+
 #undef HAS_NO_DATA
 #undef CHECK_VOLUME
 #undef OR_BOOTSTRAP
+#undef WAITS_FOR
+#undef REJOIN_LATER
 #undef USE_ARCHIVE
 #undef START_SECTION
 #undef START_REASON

@@ -4,12 +4,13 @@ test/cluster/snapdb.py
 """
 from __future__ import annotations
 
+import fcntl
 import os
 import pathlib
 import shutil
 import signal
 import subprocess
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
@@ -56,6 +57,21 @@ def test_member_outranks_its_snapshot(program):
         old.flags = []
         old.start()
         check(os.listdir(db_of(old).parent) == [], "a snapshot that nothing refreshes is left")
+
+
+def test_tools_wait_for_orphans(program):
+    """The test holds the lock, as the children of a killed postmaster do for a moment."""
+    with Node(program) as node:
+        node.stop(signal.SIGKILL)
+        with open(os.path.join(node.stored, "postmaster.lock")) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            tool = subprocess.Popen([program + "ctl", "snapshot", "status", db_of(node)])
+
+            def has_opened():
+                with suppress(OSError):
+                    return any(path.samefile(lock.name) for path in pathlib.Path("/proc/%d/fd" % tool.pid).iterdir())
+            wait_until(lambda: tool.poll() is not None or has_opened(), "rusdctl meets the lock")
+        check(tool.wait(PATIENCE) == 0, "rusdctl takes the member for running")
 
 
 def test_last_copy_is_kept(program):

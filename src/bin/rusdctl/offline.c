@@ -148,11 +148,14 @@ fail_to_lock(const char *path)
 	ctl_fail(EXIT_ERROR, "%s: " FILE_LOCK_UNKNOWN_TEXT ": %s", path, strerror(errno));
 }
 
+/* How long the children of a killed postmaster get to exit. */
+#define ORPHANS_WAIT_MS 5000
+
 static bool
-is_flocked(const char *path)
+is_flocked(const char *path, int wait_ms)
 {
 	int fd;
-	FileLock result = file_lock(path, false, 0, &fd);
+	FileLock result = file_lock(path, false, wait_ms, &fd);
 
 	if (result == FILE_LOCK_UNKNOWN)
 		fail_to_lock(path);
@@ -176,16 +179,17 @@ data_find_server(const char *directory)
 	if (fd >= 0 && lock.l_type != F_UNLCK)
 		return lock.l_pid > 0 ? lock.l_pid : -1;
 	/* A node may have had no disk space for its pid file, and children outlive their postmaster. */
-	if (is_flocked(ctl_printf("%s/" MEMBER_FOLDER "/" DATADIR_LOCK_FILE, directory)))
+	if (is_flocked(ctl_printf("%s/" MEMBER_FOLDER "/" DATADIR_LOCK_FILE, directory),
+				   ORPHANS_WAIT_MS))
 		return -1;
-	return is_flocked(ctl_printf("%s/" DATADIR_LOCK_FILE, directory)) ? -1 : 0;
+	return is_flocked(ctl_printf("%s/" DATADIR_LOCK_FILE, directory), ORPHANS_WAIT_MS) ? -1 : 0;
 }
 
 /* A running member of etcd holds a lock on its database. */
 static bool
 data_is_in_use(const char *directory)
 {
-	return data_is_etcd(directory) ? is_flocked(data_etcd_file(directory))
+	return data_is_etcd(directory) ? is_flocked(data_etcd_file(directory), 0)
 								   : data_find_server(directory) != 0;
 }
 

@@ -259,7 +259,6 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 			force_settle_for(my_fs, false, REASON_FORCE_REMOVED);
 		publish_candidate(candidate);
 	}
-	waiting_end();
 }
 
 void
@@ -328,6 +327,7 @@ auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *
 	if (candidate->facts.is_seed)
 		check_seed();
 	await_decision(candidate, NULL);
+	waiting_end();
 	if (candidate->decision.action != START_JOIN)
 		return true;
 	joined = candidate->callers[0].request;

@@ -30,6 +30,7 @@
 #include "bootstrap/startup/discovery.h"
 #include "bootstrap/startup/remote.h"
 #include "bootstrap/startup/startup.h"
+#include "bootstrap/startup/waiting.h"
 #include "bootstrap/startup/walrepair.h"
 #include "etcdformat/ids/ids.h"
 #include "network/sandbox/confine.h"
@@ -155,7 +156,6 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 	{
 		tell_asking(shm, 1);
 		founder_wait(cluster, &start);
-		tell_asking(shm, 0);
 	}
 	log_info("starting a new cluster", LOG_ID("cluster-id", start.cluster_id),
 			 LOG_ID("local-member-id", start.member_id),
@@ -171,7 +171,12 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 		(void) snprintf(message, message_size, "could not write RUSD_VERSION");
 		return status;
 	}
-	return node_start(shm, my_fs, &start, message, message_size);
+	INJECT("founder-before-wal");
+	status = node_start(shm, my_fs, &start, message, message_size);
+	/* Only now, or the other founders would wait for a stalled probe while this one creates its WAL. */
+	waiting_end();
+	tell_asking(shm, 0);
+	return status;
 }
 
 /*

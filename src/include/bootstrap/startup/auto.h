@@ -18,7 +18,7 @@
  * check_seed() is called first if this member may bootstrap, while it is already reported as live.
  */
 extern bool auto_wait(const StartupOrders *orders, void (*check_seed)(void), NodeBootstrap *join);
-/* The same for --initial-cluster-state=new.  Returns only if this member may bootstrap. */
+/* The same for --initial-cluster-state=new.  Returns only to bootstrap; then call waiting_end(). */
 extern void founder_wait(const InitialCluster *cluster, const NodeBootstrap *start);
 
 /*

@@ -2,38 +2,122 @@
 
 test/cluster/starting.py
 """
+import contextlib
 import os
+import pathlib
+import shutil
 import signal
 import socket
+import urllib.request
 
 import pytest
 
-from auto import Pods, lose_volume, waits
+from auto import AUTO, Pods, lose_volume, waits
 from certs import Authority
 from cluster import TIMERS_MS
-from node import PATIENCE, wait_until
+from node import PATIENCE, free_ports, wait_until
 from ownership import LISTENS_LONG, peer_url, refuses_to_start
 from recovery import RESTORE, content, site, started, top  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
 
+def peer_tls(pods, name):
+    authority = Authority(pods.directory, name)
+    cert, key = authority.issue(name + "-peer", ip="127.0.0.1")
+    return ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
+
+
 def test_rejected_certificate_prevents_forcing(options):
     with Pods(options, 3, scheme="https", election_ms=TIMERS_MS) as pods:
-        def flags(name):
-            authority = Authority(pods.directory, name)
-            cert, key = authority.issue(name + "-peer", ip="127.0.0.1")
-            return ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
-        old, renewed = flags("old"), pods.all[2]
+        old, renewed = peer_tls(pods, "old"), pods.all[2]
         for m in pods.all:
             m.flags += old
         pods.begin(3)
         renewed.stop()
-        renewed.flags += flags("new")
+        renewed.flags += peer_tls(pods, "new")
         pods.must("force-new-cluster", "--data-dir", renewed.data)
         pods.launch(renewed)
         renewed.tells("refused rusdctl force-new-cluster", "the member is forced")
         assert renewed.logged("#force-rejected")
+
+
+def test_rejection_delays_a_founder(options):
+    with Pods(options, 2, flags=[], scheme="https", election_ms=TIMERS_MS) as pods:
+        for m in pods.all:
+            m.flags += peer_tls(pods, m.name)
+            pods.launch(m)
+            m.tells("starting a new cluster", "the wait does not end")
+        assert m.logged("#rejected") and m.logged("without knowing whether a listed member has data")
+
+
+def test_calls_do_not_allow_a_bootstrap(options):
+    with Pods(options, 2, flags=[]) as pods:
+        empty, caller = pods.all
+        pods.begin(2)
+        caller.stop()
+        lose_volume(empty)
+        caller.flags.append("--listen-peer-urls=http://127.0.0.1:%d" % free_ports(1)[0])
+        pods.launch(caller)
+        wait_until(lambda: caller.of_kind("peer"), "the caller runs")
+        empty.flags += ["--allow-bootstrap=false", LISTENS_LONG]
+        refuses_to_start(pods, empty, "#forbidden")
+
+
+def test_existing(options):
+    with Pods(options, 3, flags=[]) as pods:
+        lost, survivor, stranger = pods.all
+        pods.begin(2)
+        lose_volume(lost)
+        for m in lost, stranger:
+            m.flags.append("--initial-cluster-state=existing")
+        refuses_to_start(pods, lost, "#ran-before")
+        pods.size = 3
+        refuses_to_start(pods, stranger, "#other-members")
+        survivor.stop()
+        refuses_to_start(pods, stranger, "#no-cluster")
+
+
+def test_last_snapshot_on_another_member(options):
+    with Pods(options, 2, flags=[AUTO, "--snap-db-interval=1s"]) as pods:
+        seed, second = pods.all
+        pods.begin(2)
+        member = pathlib.Path(second.stored)
+        wait_until((member / "snap/db").exists, "the snapshot exists")
+        second.stop()
+        lose_volume(seed)
+        shutil.rmtree(member / "wal")
+        for path in [member / "control", *member.glob("*.[0-9]*")]:
+            path.unlink()
+        pods.launch(*pods.all)
+        waits(second, "#snap-db")
+        waits(seed, "#peer-sign")
+        shutil.move(member / "snap/db", pods.directory)
+        pods.settle()
+
+
+def test_half_joined_member(options):
+    """The test stands in for a leader that is lost right after its invitation."""
+    with Pods(options, 2) as pods:
+        seed, learner = pods.all
+        learner.flags.append("--initial-cluster-token=" + learner.name)     # so that both have the same digest
+        seed.flags = list(learner.flags)
+        pods.launch(learner)
+        waits(learner, "#silent")
+
+        def probe(headers):
+            with urllib.request.urlopen(urllib.request.Request(peer_url(learner) + "/probe", headers=headers), timeout=PATIENCE) as response:
+                return response.read().decode().split()
+        digest, candidate = probe({})[1:3]
+        with contextlib.suppress(OSError):      # joining ends the responder
+            probe({"X-Rusd-Probe": "leader %s %s 1 1 %s 0 1 0" % (digest, digest, candidate)})
+        learner.tells("joining a cluster", "the invitation is ignored")
+        pods.launch(seed)
+        waits(seed, "#half-joined")
+        learner.stop()
+        pods.must("set-aside", "--data-dir", learner.data)
+        pods.launch(learner)
+        pods.settle()
 
 
 def test_reinstalled_in_turn(options):
@@ -86,6 +170,18 @@ def test_stalled_founder(options):
         pods.launch(*pods.all[:2])
         pods.all[0].tells("#stalled", "it does not wait at first")
         wait_until(lambda: pods.poll("put", "k", "v", at=pods.all[:1]).returncode == 0, "the majority serves", 30 + 2 * PATIENCE, every=1)
+
+
+@pytest.mark.inject
+def test_founder_responds_while_it_creates_its_wal(options):
+    with Pods(options, 2, flags=[]) as pods:
+        slow, other = pods.all
+        slow.environment = {"RUSD_INJECT": "founder-before-wal=wait"}
+        for m in slow, other:
+            pods.launch(m)
+            m.tells("starting a new cluster", "it waits for the other founder")
+        assert not other.logged("#stalled") and not slow.logged("recovered the WAL")
+        slow.stop(signal.SIGKILL)
 
 
 def test_target_without_backup(site):  # noqa: F811
@@ -144,7 +240,7 @@ def test_hanging_archive_does_not_prevent_forcing(site):  # noqa: F811
     pods = started(site, count=2)
     pods.hold(".")
     lose_volume(pods.all[1])
-    pods.must("force-new-cluster", "--data-dir", pods.seed.data)
+    assert "#force-uncompared" in pods.must("force-new-cluster", "--data-dir", pods.seed.data)
     pods.hold()
     assert pods.seed.logged("could not check whether the archive has later writes")
 

@@ -67,10 +67,10 @@ pick_empty_member(StartFacts *f)
 	f->is_removed = is_auto && pick(2);
 	f->is_seed = !f->is_removed && pick(2);
 	f->has_unnamed_sign = pick(2);
-	f->has_snapshot = pick(2);
 	f->archive = pick(ARCHIVE_RESTORABLE + 1);
 	f->archived_index = f->archive >= ARCHIVE_OCCUPIED ? pick(2) : 0;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
+	f->has_snapshot = f->call == LEADER_SILENT && pick(2); /* a called member can only join */
 	f->has_rival = is_auto && pick(2);
 	f->has_round = pick(2);
 	f->is_confirmed = f->has_round && pick(2);

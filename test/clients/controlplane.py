@@ -104,8 +104,10 @@ class ControlPlane:
             "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=accounts.key",
             "--service-account-signing-key-file=accounts.key", "--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none")
         wait_until(self.is_ready, "the API server is ready", seconds, every=0.2)
-        if not self.is_controlled:
-            return
+        if self.is_controlled:
+            self.start_controllers()
+
+    def start_controllers(self) -> None:
         self.controllers = self.launch("kube-controller-manager", "--kubeconfig=config", "--leader-elect", "--service-account-private-key-file=accounts.key",
                                        "--use-service-account-credentials", "--bind-address=127.0.0.1", "--secure-port=%d" % self.controllers_port)
 

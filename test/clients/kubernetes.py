@@ -5,13 +5,18 @@ test/clients/kubernetes.py
 from __future__ import annotations
 
 import concurrent.futures
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
 from typing import Callable, List, Optional
 
 import pytest
 
-from controlplane import CONFIGMAPS, SHOP, ControlPlane, build, is_possible
+from controlplane import CONFIGMAPS, DEPLOYMENTS, PLACE, SHOP, ControlPlane, build, is_possible
 from cluster import Cluster
-from node import PATIENCE, Node, check, missing, wait_until
+from node import PATIENCE, TOP, Node, check, missing, wait_until
 
 pytestmark = [pytest.mark.manual, pytest.mark.busy]
 
@@ -89,3 +94,62 @@ def test_three_members(program: str, directory: str) -> None:
         cluster.start()
         whole_life(["http://" + member.endpoint for member in cluster.members.values()], directory, restart)
         cluster.hashes_agree()
+
+
+def follow_recovery_page(plane: ControlPlane, top: Path) -> None:
+    """Runs the "bash" blocks of doc/recover.md.  Like a kubelet, it runs the controller manager while its manifest exists."""
+    page = Path(TOP, "doc/recover.md").read_text().replace("/var/backups", str(top)).replace("/etc/kubernetes", str(top))
+    manifest = Path(re.search(r"^mv (\S+)", page, re.M)[1])
+    manifest.parent.mkdir()
+    manifest.touch()
+    (top / "variables").touch()
+    for block in re.findall(r"^```bash\n(.*?)^```$", page, re.M | re.S):
+        subprocess.run(["bash", "-ec", "set -a; . ./variables\n%s\nexport -p >variables" % block], cwd=top, check=True, timeout=3 * PATIENCE)
+        if not manifest.exists():
+            plane.controllers.kill()
+            plane.controllers.wait()
+        elif plane.controllers.poll() is not None:
+            plane.start_controllers()
+
+
+def test_recover_namespace(program: str, ctl: str, tmp_path: Path) -> None:
+    """The objects return with their UIDs and survive the garbage collector.  Other namespaces keep their later changes."""
+    os.environ["PATH"] = ":".join([os.path.dirname(ctl), PLACE, os.environ["PATH"]])
+    if not shutil.which("kubectl"):
+        missing("kubectl")
+    widgets, others = "/apis/example.com/v1/namespaces/shop/widgets", "/api/v1/namespaces/shop2/configmaps"
+    lists = [DEPLOYMENTS, DEPLOYMENTS.replace("deployments", "replicasets"), widgets,
+             *(SHOP + "/" + kind for kind in ("pods", "secrets", "services", "serviceaccounts"))]
+    (tmp_path / "archive").mkdir()
+    with (Node(program, ["--archive-dir=%s/archive" % tmp_path, "--archive-timeout=1s", "--backup-interval=1h"]) as node,
+          ControlPlane(["http://" + node.endpoint], str(tmp_path), prefix="/registry") as plane):
+        def contents() -> dict:
+            return {item["metadata"]["uid"]: (item.get("spec"), item.get("data"), item["metadata"].get("deletionTimestamp"))
+                    for item in [plane.call("GET", SHOP), *(item for path in lists for item in plane.items(path))]}
+
+        os.environ.update(RUSDCTL_ENDPOINTS=node.endpoint, KUBECONFIG=str(tmp_path / "config"), KUBECACHEDIR=str(tmp_path / "cache"))
+        plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {"metadata": {"name": "widgets.example.com"}, "spec": {
+            "group": "example.com", "scope": "Namespaced", "names": {"plural": "widgets", "kind": "Widget"},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}]}})
+        plane.deploy(5)
+        wait_until(lambda: plane.ask("GET", widgets)[0] == 200, "the custom resource is served")
+        plane.call("POST", widgets, {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "one"}})
+        plane.call("POST", SHOP + "/services", {"metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}})
+        for number in range(150):               # more than one transaction
+            plane.call("POST", SHOP + "/secrets", {"metadata": {"name": "s%d" % number}, "stringData": {"number": str(number)}})
+        plane.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop2"}})
+        for name in ("changed", "shop"):
+            plane.call("POST", others, {"metadata": {"name": name}, "data": {"state": "old"}})
+        before = contents()
+
+        plane.call("DELETE", SHOP)
+        plane.call("DELETE", others + "/shop")
+        later = [plane.call("PATCH", others + "/changed", {"data": {"state": "new"}}), plane.call("POST", others, {"metadata": {"name": "created"}})]
+        follow_recovery_page(plane, tmp_path)
+
+        plane.call("POST", CONFIGMAPS, {"metadata": {"name": "orphan", "ownerReferences": [{"apiVersion": "v1", "kind": "Secret", "name": "none", "uid": "0"}]}})
+        wait_until(lambda: plane.ask("GET", CONFIGMAPS + "/orphan")[0] == 404, "the garbage collector runs", 2 * PATIENCE, every=0.3)
+        assert contents() == before
+        plane.scale(6)
+        assert set(before) < set(contents())
+        assert [plane.call("GET", others + name) for name in ("/changed", "/created")] == later and plane.ask("GET", others + "/shop")[0] == 404

@@ -54,7 +54,7 @@ RUSD_CONDITION(MEMBERSHIP_PENDING, "membership-pending", WARNING, NONE, "the mem
 RUSD_CONDITION(MEMBERS_FILE_PENDING, "members-file-pending", WARNING, NONE, "--members-file is unusable or differs from the declared list: see the server log; the declared list stays in force")
 RUSD_CONDITION(INITIAL_CLUSTER_STALE, "initial-cluster-stale", WARNING, NONE, "--initial-cluster lacks members of this cluster, which is unsafe if this member loses its volume: update the flag and restart")
 RUSD_CONDITION(SUPERSEDED, "superseded", UNREADY, NONE, "another cluster has replaced this one in the archive, so it accepts no writes; choose one as the server log says (rusdctl snapshot choose)")
-RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has stopped: see the server log; clients are unaffected, but this member does not back up new writes")
+RUSD_CONDITION(ARCHIVE_STOPPED, "archive-stopped", WARNING, NONE, "archiving has stopped: see the server log; clients are unaffected, but new writes cannot be restored from the archive")
 RUSD_CONDITION(ARCHIVE_FAILING, "archive-failing", WARNING, NONE, "cannot write to the archive or member/snap/db: see the server log; clients are unaffected, and rusd retries")
 RUSD_CONDITION(ARCHIVE_BEHIND, "archive-behind", WARNING, NONE, "the archive is behind, so recent writes cannot be restored from it; clients are unaffected: check the destination and the server log")
 RUSD_CONDITION(TLS_RELOAD_FAILED, "tls-reload-failed", WARNING, NONE, "could not reload TLS files, so the previous ones remain in use: see the server log")

@@ -14,7 +14,7 @@ import subprocess
 
 import invariants
 from copies import INTACT, ROTTEN, writes_in
-from machine import STARTED, Machine, Volume, Witness
+from machine import STARTED, Machine, Volume, Witness, encoded
 from node import PATIENCE
 from world import Follower, World
 
@@ -312,6 +312,20 @@ class Operator:
         done = self._ask_cluster("snapshot", "save", directory + "/saved.db")
         if done and done.returncode == 0:
             self.world.snapshot = directory + "/saved.db"
+
+    def undelete(self) -> None:
+        """Deletes two keys of its own, writes one again, and runs rusdctl recover."""
+        world = self.world
+        for machine in world.serving()[:1]:
+            prefix, history = b"undelete-%d/" % world.next_number(), machine.history()
+            keys = {"key": encoded(prefix), "range_end": encoded(prefix + b"z")}
+            revision = machine.put(prefix + b"a", b"old") and machine.put(prefix + b"b", b"old")
+            if history and revision and machine.call("kv/deleterange", **keys) and machine.put(prefix + b"b", b"new"):
+                done = world.ctl([machine], "recover", prefix.decode(), "--prefix", "--to-revision=%d" % revision, "--apply")
+                found = machine.call("kv/range", **keys)
+                values = found and [kv["value"] for kv in found.get("kvs", [])]
+                if done.returncode == 0 and found and machine.history() == history and values != [encoded(b"old"), encoded(b"new")]:
+                    raise invariants.Violation("not-undeleted", "rusdctl recover on %s succeeded, but left %s" % (machine.name, values))
 
     def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "") -> None:
         world, settings = self.world, machine.settings

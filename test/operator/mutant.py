@@ -43,6 +43,9 @@ class Mutant:
         if "set-aside" in self.argv:
             shutil.rmtree(self.member)
 
+    def recover_only_previews(self) -> None:
+        self.drop("--apply")
+
     def restart_rolls_back(self) -> None:
         if self.is_restart():
             earlier = self.member.parent.with_name("earlier")

@@ -269,4 +269,6 @@ def generate(seed: int, has_etcd: bool, has_old: bool) -> Plan:
         steps += with_mistakes(chooser, part, mistake_rate) + checks
         if chooser.random() < obedience:
             steps += ["obey %d" % chooser.randrange(6), "write"]
+    # It has its own generator, so that it changes no other step of a seed.
+    steps = interleave(random.Random("undelete %d" % seed), steps, ["undelete"])
     return Plan(setup, steps + each("start", procedures.members) + ["obey %d" % chooser.randrange(6), "recover " + ",".join(procedures.members)] + checks)

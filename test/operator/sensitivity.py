@@ -31,6 +31,7 @@ ROWS = [
     ("empty", "restart_ignores_archive", "members=1 state=new archive=yes: audit; unmount m1; start m1; write"),
     ("forbidden", "bootstrap_always_allowed", "members=1 state=new forbid-bootstrap=yes: wipe m1; start m1; write"),
     ("not-restored", "restore_does_nothing", "members=3 state=auto: snapshot; crash m1; crash m2; wipe m3; start m3; stop m3; restore m3 snapshot 1 m3"),
+    ("not-undeleted", "recover_only_previews", "members=1 state=new: write; undelete"),
     ("open", "password_ignored", "members=1 state=new password=variable: write"),
     ("unarchived", "restart_ignores_archive", "members=1 state=new archive=yes: stop m1; start m1; audit"),
     ("expired", "restart_expires_backups", "members=1 state=new archive=yes: audit; audit; write; stop m1; start m1"),

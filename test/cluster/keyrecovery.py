@@ -220,6 +220,13 @@ def test_values_that_exceed_a_page(store):
     assert "response is too long" in done.stderr and store.content() == pairs
 
 
+@pytest.mark.node(flags=["--max-request-bytes=40000000"])
+def test_one_value_that_exceeds_a_page(store):
+    pairs = {b"jobs/huge": bytes(34000000)}
+    store.recover(*store.lose(pairs), "--apply")
+    assert store.content() == pairs
+
+
 @pytest.mark.node(flags=["--max-txn-ops=4", "--max-request-bytes=100000"])
 def test_lower_server_limits(store):
     words = store.lose()

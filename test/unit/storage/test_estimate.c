@@ -405,6 +405,61 @@ test_estimate_of_what_may_come(void **state)
 	fixture_destroy(fixture);
 }
 
+/* Returns the estimate for a transaction of scattered leased puts.  The fixture checks that it suffices. */
+static uint64_t
+apply_leased_puts(Fixture *fixture, uint32_t count, int key_length, uint64_t leases)
+{
+	TestOp *puts = calloc(count, sizeof(*puts));
+	char(*keys)[5001] = calloc(count, sizeof(*keys));
+	Snapshot snapshot = fixture_snapshot(fixture);
+	uint64_t pages;
+
+	assert_true(puts != NULL && keys != NULL);
+	for (uint32_t i = 0; i < count; i++)
+	{
+		(void) snprintf(keys[i], sizeof(keys[i]), "%0*" PRIu64, key_length,
+						random_below(fixture, 10) * count + i * 7919 % count);
+		puts[i] = (TestOp){.kind = OP_PUT,
+						   .key = bytes_of(keys[i]),
+						   .number = 1 + (int64_t) random_below(fixture, leases)};
+	}
+	assert_int_equal(
+		fixture_op(fixture, &(TestOp){.kind = OP_TXN, .then_ops = puts, .then_count = count})
+			.status,
+		RUSD_OK);
+	pages = pages_estimated(&snapshot, ENTRY_TXN, &fixture->payload, 0);
+	snapshot_unpin(&snapshot);
+	(void) store_publish(fixture->store);
+	free(puts);
+	free(keys);
+	return pages;
+}
+
+/* The puts of a transaction share the pages of the lease index. */
+static void
+test_estimate_of_leased_puts(void **state)
+{
+	static const int key_lengths[] = {10, 500, 1100, 5000};
+
+	(void) state;
+	for (uint64_t leases = 1; leases <= 2; leases++)
+	{
+		Fixture *fixture = fixture_create(32768, -1);
+
+		for (int64_t id = 1; id <= 2; id++)
+			assert_int_equal(fixture_grant(fixture, id).status, RUSD_OK);
+		if (fixture->packs)
+			(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_DENSE},
+								 sizeof(EntryLevel));
+		(void) store_publish(fixture->store);
+		/* 0.15.0 reserved 21 pages per put. */
+		assert_in_range(apply_leased_puts(fixture, 1000, 10, leases), 1, 21 * 1000);
+		for (size_t i = 0; i < 2 * lengthof(key_lengths); i++)
+			(void) apply_leased_puts(fixture, 200, key_lengths[i / 2], leases);
+		fixture_destroy(fixture);
+	}
+}
+
 int
 main(void)
 {
@@ -414,6 +469,7 @@ main(void)
 		cmocka_unit_test(test_delete_long_keys_among_short_ones),
 		cmocka_unit_test(test_deletions_at_once),
 		cmocka_unit_test(test_estimate),
+		cmocka_unit_test(test_estimate_of_leased_puts),
 		cmocka_unit_test(test_estimate_of_ranges_that_overlap),
 		cmocka_unit_test(test_estimate_of_what_may_come),
 	};

@@ -378,6 +378,12 @@ extern uint64_t growth_lease_entry(const Depths *depths, uint64_t key_length);
 /* Returns the most pages needed to attach a key to a lease. */
 extern uint64_t growth_attach(const Depths *depths, uint64_t key_length);
 /*
+ * For all changes of one entry to the lease index, without growth_long_key().  `keys` and `bytes` bound
+ * the size of the index afterwards.
+ */
+extern uint64_t growth_lease_entries(const Depths *depths, uint64_t changes, uint64_t keys,
+									 uint64_t bytes);
+/*
  * Returns the most pages needed to change a user or a role.  `record_length` is the length of the
  * record after the change.
  */

@@ -71,6 +71,10 @@ typedef struct Estimate
 	uint64_t in_ranges;
 	uint64_t changes; /* keys that the operations so far put or delete */
 	bool attaches;    /* one of them has a lease */
+	/* Entries of the lease index that the puts may change, and the lengths of their keys. */
+	uint64_t index_changes;
+	uint64_t index_bytes;
+	int64_t last_lease; /* its record is counted already */
 	/* The size of the lease index, whose fences may be longer than the keys that remain. */
 	uint64_t block_bytes;
 	uint64_t work;
@@ -389,6 +393,43 @@ add_delete(Estimate *estimate, const Op *op)
 	return status;
 }
 
+/* Returns the pages for leases that a put does not share with other puts.  See add_lease_index(). */
+static uint64_t
+add_lease_changes(Estimate *estimate, const Op *op)
+{
+	int64_t lease = op->header->number;
+	uint64_t changes = (uint64_t) (detach_or_create(estimate, 0) > 0) + (lease != 0);
+	uint64_t pages = changes * growth_long_key(op->key.length);
+
+	estimate->index_changes += changes;
+	estimate->index_bytes += changes * op->key.length;
+	/* Within one entry, further keys rewrite the lease's record with the same bytes. */
+	if (lease != 0 && lease != estimate->last_lease)
+	{
+		pages += growth_insert(estimate->depths.system) + TREE_SHIFT_REACH;
+		estimate->last_lease = lease;
+		estimate->attaches = true;
+	}
+	return pages;
+}
+
+static Status
+add_lease_index(Estimate *estimate)
+{
+	const LeaseTable *leases = estimate->snapshot->access->shm->leases;
+	/* A range may delete the keys again. */
+	uint64_t changes = estimate->index_changes * (estimate->ranges > 0 ? 2 : 1);
+	/* The size of the index does not lower the bound for a single put. */
+	Status status = changes > 2 ? measure_lease_index(estimate) : RUSD_OK;
+
+	estimate->pages += growth_lease_entries(
+		&estimate->depths, changes,
+		atomic_load_explicit(&leases->keys, memory_order_relaxed) + estimate->index_changes,
+		atomic_load_explicit(&leases->key_bytes, memory_order_relaxed) + estimate->block_bytes +
+			estimate->index_bytes);
+	return status;
+}
+
 static Status
 add_put(Estimate *estimate, const Op *op)
 {
@@ -416,11 +457,7 @@ add_put(Estimate *estimate, const Op *op)
 	else if (counts_compression(estimate) && value_may_compress(op->value))
 		add_codec_work(estimate, WORK_COMPRESSED * length);
 	estimate->changes++;
-	pages = growth_put(&estimate->depths, op->key.length, length) +
-			detach_or_create(estimate, op->key.length);
-	if (op->header->number != 0)
-		pages += growth_attach(&estimate->depths, op->key.length);
-	estimate->attaches |= op->header->number != 0;
+	pages = growth_put(&estimate->depths, op->key.length, length) + add_lease_changes(estimate, op);
 	estimate->pages += pages;
 	estimate->put += pages;
 	return RUSD_OK;
@@ -450,6 +487,8 @@ pages_ops(Estimate *estimate, const EntryBody *body)
 	}
 	if (estimate->ranges > 1 && estimate->in_ranges > 0)
 		status = count_keys_once(estimate, body);
+	if (status == RUSD_OK && estimate->index_changes > 0)
+		status = add_lease_index(estimate);
 	estimate->pages +=
 		Min(estimate->in_ranges,
 			growth_delete_all(&estimate->depths, estimate->snapshot->root.pages_used));

@@ -74,6 +74,25 @@ growth_lease_entry(const Depths *depths, uint64_t key_length)
 	return 2 * growth_insert(depths->system) + growth_long_key(key_length);
 }
 
+/*
+ * An entry copies a page only once [btree-1], so its changes cannot take more leaves, inner pages or
+ * overflow pages than the index has afterwards.  One change copies two leaves and splits both, and has
+ * the four spare pages of growth_lease_entry() for long fences.
+ */
+uint64_t
+growth_lease_entries(const Depths *depths, uint64_t changes, uint64_t keys, uint64_t bytes)
+{
+	uint64_t one = growth_lease_entry(depths, 0);
+	/* At worst each key has a block, and is in its fence and value.  Leaves may be only 25% full. */
+	uint64_t leaves = 4 * (2 * bytes + keys * ATTACHMENT_BYTES) / PAGE_BYTES + 1;
+	uint64_t changed = Min(4 * changes, leaves);
+	/* Inner pages whose separators are as long as possible still have three children. */
+	uint64_t parents = Min(changed * depths->system, leaves / 2);
+	uint64_t overflow = Min(4 * changes, 4 * bytes / TREE_KEY_INLINE_MAX);
+
+	return Min(changes * one, 2 * one + changed + parents + overflow);
+}
+
 /* If authentication is on, the record of the lease is written too. */
 uint64_t
 growth_attach(const Depths *depths, uint64_t key_length)

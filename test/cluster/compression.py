@@ -89,8 +89,14 @@ def test_full_store_restores_into_its_quota(server):
             client.call("KV/Txn", client.message("TxnRequest", success=puts))
         backup = new.directory + "/backup"
         saved = ctl(old, "snapshot", "save", backup)
-        needed = int(re.search(r"--quota-backend-bytes above (\d+)", saved.stderr).group(1))
-        check(2 * QUOTA < needed == os.path.getsize(backup) - 32, "%d bytes: %s" % (os.path.getsize(backup), saved.stderr))
+        check(saved.returncode == 0 and saved.stderr == "", "a successful save is not silent: %s" % saved.stderr)
+        master, terminal = os.openpty()
+        with open(master) as screen, open(terminal, "w") as stderr:
+            subprocess.run(saved.args, stderr=stderr, check=True)
+            print("\nend", file=stderr, flush=True)
+            shown = "".join(iter(screen.readline, "end\n"))
+        needed = int(re.search(r"--quota-backend-bytes above (\d+)", shown).group(1))
+        check(2 * QUOTA < needed == os.path.getsize(backup) - 32, "%d bytes: %s" % (os.path.getsize(backup), shown))
         restored = ctl(new, "snapshot", "restore", backup, "--data-dir", new.data, "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % new.peer)
         check(restored.returncode == 0, restored.stderr)
         new.start()

@@ -695,9 +695,11 @@ report_saved(const char *path)
 	if (save.version != NULL)
 		printf("Server version %s\n", save.version);
 	fflush(stdout);
-	fprintf(stderr,
-			"To restore it, etcd would need a --quota-backend-bytes above %" PRIu64 " (%s)\n",
-			save.database_bytes, human_bytes(save.database_bytes));
+	/* cron mails anything on standard error. */
+	if (isatty(STDERR_FILENO))
+		fprintf(stderr,
+				"To restore it, etcd would need a --quota-backend-bytes above %" PRIu64 " (%s)\n",
+				save.database_bytes, human_bytes(save.database_bytes));
 	return 0;
 }
 

@@ -334,6 +334,7 @@ def test_data_of_others(program: str) -> None:
     """The folder has files of other programs, with names that rusd would write to, or data of a later version."""
     cases = [
         ({"member/RUSD_VERSION": "999\n", "member/postmaster.lock": ""}, '"found":999'),
+        ({"member/RUSD_VERSION": "999\n", "member/postmaster.lock": ""}, "a newer rusd or rusdctl wrote it"),
         ({"RUSD_VERSION": "999\n", "postmaster.lock": ""}, '"found":999'),
         ({"member/wal/%016x-%016x.wal" % (0, 0): ""}, "rusdctl import"),
         ({"member/snap/db": ""}, "rusdctl import"),

@@ -222,6 +222,9 @@ report_restored(const char *path, const ControlRecord *control)
 {
 	uint64_t bytes = control->root.pages_used * PAGE_BYTES;
 
+	log_info("an older rusd will refuse this directory: use rusd and rusdctl of the same version",
+			 LOG_TEXT("rusdctl-version", RUSD_VERSION_STRING),
+			 LOG_UNSIGNED("format-version", RUSD_LEVEL));
 	log_info("restored the data", LOG_TEXT("path", path), LOG_TEXT("data-dir", config.data_dir),
 			 LOG_ID("cluster-id", control->cluster_id), LOG_ID("member-id", control->member_id),
 			 LOG_INTEGER("revision", control->root.revision), LOG_UNSIGNED("size-bytes", bytes));

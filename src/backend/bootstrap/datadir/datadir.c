@@ -366,7 +366,11 @@ data_dir_check_version(const char *path)
 	else
 		log_error("the data directory has a format version that this rusd does not support",
 				  LOG_TEXT("path", path), LOG_UNSIGNED("found", version),
-				  LOG_UNSIGNED("known", DIRECTORY_NEWEST));
+				  LOG_UNSIGNED("known", DIRECTORY_NEWEST),
+				  LOG_TEXT("hint", status != RUSD_OK
+									   ? "RUSD_VERSION is corrupt"
+									   : "a newer rusd or rusdctl wrote it: upgrade rusd, or "
+										 "restore a snapshot with rusdctl " RUSD_VERSION_STRING));
 	return false;
 }
 

@@ -67,24 +67,25 @@
 /* The memory budget of doc/memory.md: typical costs under load, including kernel memory. */
 typedef struct MemoryCosts
 {
-	uint64_t node;       /* auxiliary processes, compressor, peer links, small shared regions */
-	uint64_t backend;    /* stack, I/O buffers, page copies, decoder, a long proposal ring */
+	uint64_t node;       /* auxiliary processes, peer links, small shared regions */
+	uint64_t backend;    /* stack, I/O buffers, page copies, a long proposal ring */
 	uint64_t connection; /* slot, socket, and the resident part of MEMORY_FREE */
 } MemoryCosts;
 
 /*
  * The costs for 4 KiB kernel pages are measured, and test/cluster/backpressure.py checks their sum.
  * The others add what the same load touches if it is rounded up to 16 or 64 KiB pages, and larger
- * page tables (pagecache/tables.c).
+ * page tables (pagecache/tables.c).  Compression buffers are left out: few requests touch them, and
+ * reserving them in every backend would lower the default connection limit of existing nodes.
  */
 static MemoryCosts
 memory_costs(void)
 {
 	if (shm_machine_page() <= 4096)
-		return (MemoryCosts){25 * MIB, 928 * 1024, 152 * 1024};
+		return (MemoryCosts){24 * MIB, 768 * 1024, 152 * 1024};
 	if (shm_machine_page() <= 16384)
-		return (MemoryCosts){31 * MIB, 1424 * 1024, 224 * 1024};
-	return (MemoryCosts){49 * MIB, 2944 * 1024, 336 * 1024};
+		return (MemoryCosts){30 * MIB, 1264 * 1024, 224 * 1024};
+	return (MemoryCosts){48 * MIB, 2784 * 1024, 336 * 1024};
 }
 
 static uint64_t

@@ -160,6 +160,22 @@ def test_restarts(options):
         check(third.logged("--shutdown-quorum-wait has expired"), "the expiry is not logged")
 
 
+def test_edited_files(options):
+    """A commented-out member leaves, and no other punctuation becomes part of a name."""
+    with FilePods(options, 3) as pods:
+        first = pods.all[0]
+        pods.begin(3)
+        pods.settle()
+        entries = pods.listed(3).split(",")
+        for line, prefix in enumerate((";", "// ", "- ", "\u00a0", ",#"), 2):
+            pods.deliver(first, text=entries[0] + "\n" * (line - 1) + prefix + entries[1])
+            first.tells("line %d: expected name=value" % line, "%r is not reported" % prefix)
+        pods.deliver(*pods.all, text="\ufeff# voters, a=b\r\n  %s # stays\r\n#%s\r\n\t# %s\r\n" % (entries[0].replace("=", " = "), *entries[1:]))
+        pods.size = 1
+        pods.settle()
+        check(pods.declares(1), "the comments are part of the list")
+
+
 def test_stale_and_broken_files(options):
     """No single file changes the cluster, and neither does a list of other URLs [membership-10]."""
     with FilePods(options, 3) as pods:

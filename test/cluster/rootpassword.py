@@ -256,6 +256,15 @@ def test_with_configuration_file(program: str) -> None:
             check(accepts(node, PASSWORD), "the password does not work")
 
 
+def test_stray_space(program):
+    """The space is reported, and remains part of the password."""
+    with Node(program, FLAGS, start=False) as node:
+        node.environment = {"ETCD_ROOT_PASSWORD_FILE": write_file(node, b"hunter2 \n")}
+        node.start()
+        assert node.logged("begins or ends with a space") and not node.logged("hunter2")
+        assert accepts(node, "hunter2 ") and not accepts(node, "hunter2")
+
+
 def test_bad_settings(program: str) -> None:
     """They prevent the start."""
     with Node(program, FLAGS, start=False) as node:

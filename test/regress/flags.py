@@ -215,3 +215,20 @@ def test_table() -> None:
         with open(os.path.join(HERE, "..", path)) as f:
             found = re.search(r"^(?:\s*def (?:test_)?)?%s\(" % function, f.read(), re.M) if function else True
         check(found, "%s: there is no test %s" % (flag, test))
+
+
+@pytest.mark.parametrize("argument", ["--restore", "--changes", "--hashkv", "--export", "--verify", "--salvage", "--undo-takeover"])
+def test_called_by_old_rusdctl(program: str, argument: str) -> None:
+    done = subprocess.run([program, argument, "file"], capture_output=True, text=True, timeout=PATIENCE)
+    assert done.returncode == 1 and "rusdctl is older than the installed rusd" in done.stderr
+
+
+def test_stray_spaces_in_secret_files(program: str, tmp_path) -> None:
+    secrets = peer, jwt = tmp_path / "peer", tmp_path / "jwt"
+    for path in secrets:
+        path.write_text("hunter2" * 5 + " \n")
+    with Cluster(program, 1, flags=["--peer-secret-file=%s" % peer, "--auth-token=jwt,sign-method=HS256,priv-key=%s" % jwt], scheme="https") as cluster:
+        cluster.start()
+        member, = cluster.members.values()
+        for path in secrets:
+            assert member.logged('using it unchanged","source":"%s"' % path)

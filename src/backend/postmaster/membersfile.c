@@ -10,14 +10,12 @@
  */
 #include "rusd.h"
 
-#include <fcntl.h>
 #include <signal.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/ipc/requests.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
+#include "base/utils/textfile.h"
 #include "bootstrap/startup/waiting.h"
 #include "postmaster_int.h"
 #include "storage/store/declared.h"
@@ -25,33 +23,47 @@
 static uint64_t digest;         /* of the list; 0 while the file is unusable */
 static bool children_are_stale; /* they may have inherited an earlier list */
 
-/* Returns NULL, or why the file cannot be read.  Line ends become commas. */
-static const char *
-members_file_read(char text[DECLARED_BYTES])
+static bool
+append_entries(char *line, char list[DECLARED_BYTES], char error[TEXT_ERROR_SIZE])
 {
-	/* [pm-1] Opening a FIFO would block. */
-	int file = open(config.members_file, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	const char *error = NULL;
-	struct stat about;
-	ssize_t length = 0;
+	for (char *entry; (entry = strsep(&line, ",")) != NULL;)
+	{
+		size_t used = strlen(list);
+		char *name, *url;
 
-	if (file < 0)
-		return strerror(errno);
-	if (fstat(file, &about) != 0 || !S_ISREG(about.st_mode))
-		error = "it is not a regular file";
-	else if ((length = read(file, text, DECLARED_BYTES)) < 0)
-		error = strerror(errno);
-	else if (length == DECLARED_BYTES)
-		error = "it is too long";
-	else if (memchr(text, '\0', (size_t) length) != NULL)
-		error = "it contains a NUL byte";
-	(void) close(file);
-	if (error != NULL)
-		return error;
-	text[length] = '\0';
-	for (char *end = text; (end = strpbrk(end, "\r\n")) != NULL;)
-		*end = ',';
-	return NULL;
+		if (entry[strspn(entry, " \t")] == '\0')
+			continue;
+		if (!text_split_pair(entry, &name, &url, error))
+			return false;
+		if ((size_t) snprintf(list + used, DECLARED_BYTES - used, "%s%s=%s", used > 0 ? "," : "",
+							  name, url) >= DECLARED_BYTES - used)
+		{
+			(void) snprintf(error, TEXT_ERROR_SIZE, "the list is too long");
+			return false;
+		}
+	}
+	return true;
+}
+
+/* Converts the file to the syntax of --initial-cluster. */
+static bool
+members_file_read(char list[DECLARED_BYTES], char error[TEXT_ERROR_SIZE])
+{
+	char reason[TEXT_ERROR_SIZE];
+	size_t length;
+	/* [pm-1] Opening a FIFO would block. */
+	char *text = text_read(config.members_file, false, &length, error), *rest = text;
+	bool is_valid = text != NULL;
+
+	list[0] = '\0';
+	for (int line = 1; is_valid && rest != NULL; line++)
+	{
+		is_valid = append_entries(text_next_line(&rest), list, reason);
+		if (!is_valid)
+			(void) snprintf(error, TEXT_ERROR_SIZE, "line %d: %.900s", line, reason);
+	}
+	free(text);
+	return is_valid;
 }
 
 /* Members would refuse to connect to such a URL, so declaring it would cut its member off. */
@@ -71,18 +83,17 @@ lacks_required_tls(const DeclaredList *list)
 bool
 members_file_load(void)
 {
-	static char logged[DECLARED_ERROR_BYTES];
+	static char logged[TEXT_ERROR_SIZE];
 	char *current = *LARGE_STATIC(char[DECLARED_BYTES]);
 	DeclaredList *list = LARGE_STATIC(DeclaredList);
-	char text[DECLARED_BYTES], invalid[DECLARED_ERROR_BYTES];
-	const char *error;
+	char text[DECLARED_BYTES], invalid[TEXT_ERROR_SIZE];
+	const char *error = NULL;
 
 	if (*config.members_file == '\0')
 		return false;
 	/* Even if it is empty: the default list would let an empty member bootstrap alone. */
 	config.initial_cluster = current;
-	error = members_file_read(text);
-	if (error == NULL && !declared_parse(text, list, invalid))
+	if (!members_file_read(text, invalid) || !declared_parse(text, list, invalid))
 		error = invalid;
 	if (error == NULL && lacks_required_tls(list))
 		error = "--peer-secret-file needs https in all URLs";

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/port/forbidden.h"
+#include "base/utils/textfile.h"
 #include "base/utils/utf8.h"
 #include "ctl.h"
 
@@ -167,6 +168,7 @@ const char *
 user_take_line(int fd)
 {
 	char *line = ctl_alloc(LINE_BYTES);
+	const char *password;
 	size_t length = 0;
 	ssize_t n;
 
@@ -187,7 +189,11 @@ user_take_line(int fd)
 			ctl_fail(EXIT_BAD_ARGS,
 					 "the password is not valid UTF-8: save the password file as UTF-8");
 	}
-	return behind_mark(line);
+	password = behind_mark(line);
+	/* Scripts that work with such a password must stay silent. */
+	if (isatty(STDERR_FILENO) && text_has_stray_space(password, strlen(password)))
+		fputs("Warning: the password begins or ends with a space or invisible character\n", stderr);
+	return password;
 }
 
 /*

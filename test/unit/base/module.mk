@@ -5,7 +5,7 @@ UNIT_TESTS += test_config
 test_config_OBJS := $(patsubst $(BUILD)/%,%,$(filter $(BUILD)/src/backend/base/utils/%,$(SERVER_OBJS))) \
 	src/backend/base/port/clock.o $(RESOLVE_OBJS)
 test_config_EXTRA := test/unit/fixtures/config_fixture.o
-CONFIG_FILE_TESTS := test_config_file test_config_guards test_config_merge test_config_old test_config_text
+CONFIG_FILE_TESTS := test_config_file test_config_guards test_config_merge test_config_old test_config_table test_config_text
 UNIT_TESTS += $(CONFIG_FILE_TESTS)
 $(foreach test,$(CONFIG_FILE_TESTS),$(eval $(test)_OBJS := $(test_config_OBJS)))
 $(foreach test,$(CONFIG_FILE_TESTS),$(eval $(test)_EXTRA := $(test_config_EXTRA)))

@@ -176,13 +176,12 @@ wrong_types_are_told_with_their_line(void **state)
 	file_refused(
 		"max-txn-ops: -1\n",
 		"line 1: invalid value \"-1\" of \"max-txn-ops\": parse error: it must not be negative");
-	file_refused(
-		"grpc-keepalive-interval: 5s\n",
-		"line 1: \"grpc-keepalive-interval\" must be a whole number of nanoseconds, but is "
-		"a string");
+	file_refused("grpc-keepalive-interval: 1.5\n",
+				 "line 1: \"grpc-keepalive-interval\" must be a duration, such as 30s, but is a "
+				 "fraction, or too large a number");
 	file_refused("pre-vote: 1\n", "line 1: \"pre-vote\" must be true or false, but is a number");
-	file_refused("log-outputs: stderr\n",
-				 "line 1: \"log-outputs\" must be a list of strings, but is a string");
+	file_refused("log-outputs: 5\n",
+				 "line 1: \"log-outputs\" must be a list of strings, but is a number");
 	file_refused("log-outputs:\n- stderr\n- 5\n",
 				 "line 3: \"log-outputs\" must be a list of strings, but contains a number");
 	file_refused("listen-client-urls: [http://127.0.0.1:1]\n",

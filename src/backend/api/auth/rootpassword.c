@@ -18,6 +18,7 @@
 #include "base/ipc/process.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/textfile.h"
 
 #define TEXT_BYTES 256 /* a password, line endings, and enough to detect a longer text */
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
@@ -154,6 +155,8 @@ root_password_load(bool allows_empty_path)
 							  .error = "there is none: set --root-password-file"};
 	if (text.source != NULL && text.error == NULL)
 		text.error = parse_text(&text);
+	if (text.source != NULL && text.error == NULL)
+		text_check_secret(text.source, text.bytes, strlen(text.bytes));
 	if (text.source != NULL && text.error == NULL &&
 		password_hash(text.bytes, password_cost(), NULL, root_hash) != RUSD_OK)
 		text.error = "could not hash the password";

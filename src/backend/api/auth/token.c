@@ -21,6 +21,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
+#include "network/tls/contexts.h"
 
 /* ==== simple tokens ==== */
 
@@ -443,6 +444,7 @@ load_keys(const Options *options, char message[MESSAGE_SIZE])
 			return refuse(message, "%s needs a file with the secret: priv-key=FILE",
 						  options->sign_method);
 		keys.can_sign = true;
+		tls_check_secret_file(path);
 		return tls_load_secret(path, &keys.key, message, MESSAGE_SIZE) == RUSD_OK;
 	}
 	if (!token_is_given(path))

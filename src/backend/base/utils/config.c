@@ -165,38 +165,31 @@ config_derive(Config *of)
 
 static Config without_reload;
 
-/* Reads one line of the file.  It is "name=value", a comment, or empty. */
+/* Reads one line of the file.  It is "name=value" or empty. */
 static bool
 config_take_line(char *line, Config *into, char error[CONFIG_ERROR_SIZE])
 {
 	char reason[CONFIG_ERROR_SIZE];
-	char name[ODDITY_SIZE];
-	size_t length = strlen(line);
-	const char *odd = text_oddity(line, length, name);
-	const char *there_is = odd != NULL ? "; found " : "";
-	const char *key = text_trim(line, &length);
-	const char *equals = memchr(key, '=', length);
-	size_t key_length = equals != NULL ? (size_t) (equals - key) : length;
-	size_t value_length = equals != NULL ? length - key_length - 1 : 0;
+	char buffer[ODDITY_SIZE];
 	const Param *param;
-	const char *value;
+	char *key, *value;
 
-	if (length == 0 || *key == '#')
+	if (*line == '\0')
 		return true;
-	key = text_trim(key, &key_length);
-	param = param_find(key, key_length);
-	odd = odd != NULL ? odd : "";
-	/* Shows only the first word, because the rest may be a password. */
-	if (equals == NULL || param == NULL)
-		return refuse(error, "expected name=value: %.*s%s%s", (int) Min(strcspn(key, " \t="), 200),
-					  key, there_is, odd);
+	if (!text_split_pair(line, &key, &value, error))
+		return false;
+	param = param_find(key, strlen(key));
+	if (param == NULL)
+	{
+		const char *odd = text_oddity(key, strlen(key), buffer);
+
+		return refuse(error, "expected name=value: %.*s%s%s", (int) Min(strcspn(key, " \t"), 200),
+					  key, odd != NULL ? "; found " : "", odd != NULL ? odd : "");
+	}
 	if (!param->reload)
 		return refuse(error, "%s cannot be changed without a restart", param->flag);
-	value = text_trim(equals + 1, &value_length);
-	line[(size_t) (value - line) + value_length] = '\0';
 	if (!param_set(param, into, value, reason))
-		return refuse(error, "invalid value for %s: %.500s%s%s", param->flag, reason, there_is,
-					  odd);
+		return refuse(error, "invalid value for %s: %.500s", param->flag, reason);
 	config_came_from(param, SOURCE_FILE);
 	return true;
 }
@@ -212,12 +205,12 @@ apply_reload_file(Config *next, char error[CONFIG_ERROR_SIZE])
 	*next = without_reload;
 	if (*next->config_reload != '\0')
 	{
-		text = text_read(next->config_reload, &length, error);
+		text = text_read(next->config_reload, true, &length, error);
 		if (text == NULL)
 			return RUSD_IO;
 	}
 	for (rest = text; fine && rest != NULL;)
-		fine = config_take_line(strsep(&rest, "\n"), next, error);
+		fine = config_take_line(text_next_line(&rest), next, error);
 	free(text);
 	return fine && config_check(next, error) ? RUSD_OK : RUSD_INVALID;
 }

@@ -82,8 +82,7 @@ static const char *const harmless[] = {"cert-file",        "key-file",
 									   "client-cert-file", "client-key-file",
 									   "auto-tls",         "skip-client-san-verification"};
 
-/* Returns the key that has the same meaning in a file as this flag. */
-static const char *
+const char *
 key_of_flag(const char *flag)
 {
 	for (size_t i = 0; i < lengthof(renamed); i++)
@@ -285,8 +284,8 @@ key_may_restrict(const char *path)
 /* ==== values ==== */
 
 /*
- * Each value is turned into a text, and then read like the value of a flag.  For each key the same
- * types of values are accepted as in etcd.  For a value of another type, the error names the line.
+ * Each value is turned into a text, and then read like the value of a flag.  Each key accepts the
+ * type that etcd wants, and the spelling of its flag.  For any other type, the error names the line.
  *
  * Keys that etcd ignores are ignored here too, with a warning.  An unknown key also raises a
  * condition if it may have been meant to restrict access [utils-7].
@@ -297,6 +296,8 @@ key_may_restrict(const char *path)
 #define NAME_MAX_SHOWN 64
 #define VALUE_SIZE 8192
 #define NOTES_MAX 32
+/* A shorter duration without a unit was probably meant as seconds or milliseconds. */
+#define PLAUSIBLE_NS_MIN 1000000
 
 typedef struct Walk
 {
@@ -384,29 +385,16 @@ join_list(Walk *walk, const Node *list, const char *path, char value[VALUE_SIZE]
 static const char *
 wrong_kind(const Param *param, NodeKind kind)
 {
-	bool own = param_section(param)->own;
-
 	switch (param_is_byte_count(param) ? PARAM_SIZE : param->type)
 	{
 		case PARAM_BOOL:
 			return kind == NODE_BOOL ? NULL : "true or false";
 		case PARAM_DURATION:
-			if (kind == NODE_INT || (own && kind == NODE_TEXT))
-				return NULL;
-			return own ? "a duration, such as 30s" : "a whole number of nanoseconds";
+			return kind == NODE_INT || kind == NODE_TEXT ? NULL : "a duration, such as 30s";
 		case PARAM_SIZE:
 			return kind == NODE_INT || kind == NODE_TEXT ? NULL : "a size, such as 64MiB";
 		case PARAM_STRINGS:
-			/* Among the lists, this is the only one that etcd wants as one string. */
-			if (strcmp(param->flag, "host-whitelist") == 0)
-				return kind == NODE_TEXT ? NULL : "a comma-separated string";
-			/* Files for etcd 3.3 have one string here, and those for 3.4 a list. */
-			if (strcmp(param->flag, "log-output") == 0 && kind == NODE_TEXT)
-				return NULL;
-			/* Files for etcd 3.5 have one name here, and those for 3.6 a list. */
-			if (strstr(param->flag, "-cert-allowed-") != NULL && kind == NODE_TEXT)
-				return NULL;
-			return kind == NODE_LIST ? NULL : "a list of strings";
+			return kind == NODE_LIST || kind == NODE_TEXT ? NULL : "a list of strings";
 		case PARAM_URLS:
 		case PARAM_ORIGINS:
 		case PARAM_GATES:
@@ -458,6 +446,9 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 		(void) snprintf(value, sizeof(value), "%" PRId64 "%s", node->number,
 						param->type == PARAM_DURATION ? "ns" : "");
 		text = value;
+		if (param->type == PARAM_DURATION && node->number > 0 && node->number < PLAUSIBLE_NS_MIN)
+			config_file_note("a duration without a unit counts nanoseconds: add a unit, as in 30s",
+							 path, node->line, "");
 	}
 	if (config_take(param, text, SOURCE_CONFIG_FILE, reason))
 		return true;
@@ -747,7 +738,7 @@ config_file_read(const char *path, char error[CONFIG_ERROR_SIZE])
 {
 	char reason[CONFIG_ERROR_SIZE];
 	size_t length;
-	char *text = text_read(path, &length, error);
+	char *text = text_read(path, true, &length, error);
 	bool fine;
 
 	if (text == NULL)

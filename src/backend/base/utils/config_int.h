@@ -9,6 +9,7 @@
 
 #include "base/utils/arena.h"
 #include "base/utils/config.h"
+#include "base/utils/textfile.h"
 
 typedef enum ParamType
 {
@@ -95,7 +96,7 @@ extern const Param params[];
 extern const int param_count;
 extern const int param_count_with_old;
 
-#define CONFIG_ERROR_SIZE 1024
+#define CONFIG_ERROR_SIZE TEXT_ERROR_SIZE
 #define VARIABLE_SIZE 80
 
 extern const char *const ignored_flags[];
@@ -158,11 +159,6 @@ printf_like(1, 2) extern const char *config_keep_formatted(const char *format, .
 /* Turns UTF-8 or UTF-16 into UTF-8 without a byte order mark, and all line ends into '\n'. */
 extern size_t text_decode(const char *bytes, size_t length, char *text);
 /*
- * Reads a file with text_decode().  The caller must free the text.  On failure returns NULL, and
- * `error` has the reason.
- */
-extern char *text_read(const char *path, size_t *length, char error[CONFIG_ERROR_SIZE]);
-/*
  * Describes the first character that only looks like ASCII, such as a curly quote.  Returns NULL if
  * there is none.
  */
@@ -212,6 +208,8 @@ extern void old_names_announce(void);
 /* ---- config_file.c: the file of --config-file, and guesses for unknown names ---- */
 /* Guesses what an unknown name was meant to be.  Returns NULL if no known name is similar. */
 extern const Param *param_meant(const char *name, size_t length);
+/* Returns the key of a flag, with dots between sections. */
+extern const char *key_of_flag(const char *flag);
 /* Sets all parameters that are in the file.  On failure `error` has file, line and reason. */
 extern bool config_file_read(const char *path, char error[CONFIG_ERROR_SIZE]);
 /*

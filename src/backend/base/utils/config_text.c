@@ -5,16 +5,18 @@
  * Editors put byte order marks, other line ends, curly quotes and long dashes into files.  Programs
  * that read a file of variables may leave quotes and carriage returns in the values.
  *
- * Runs in the postmaster, before any fork and at SIGHUP.
- *
  * src/backend/base/utils/config_text.c
  */
 #include "rusd.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <stdarg.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/utils/arena.h"
+#include "base/utils/log.h"
 #include "base/utils/utf8.h"
 #include "config_int.h"
 
@@ -116,39 +118,115 @@ text_decode(const char *bytes, size_t length, char *text)
 	return (size_t) (out - text);
 }
 
-char *
-text_read(const char *path, size_t *length, char error[CONFIG_ERROR_SIZE])
+/* Reads one byte more than TEXT_FILE_MAX if there is one.  Returns why it failed, or NULL. */
+static const char *
+read_bytes(int file, bool may_block, char *bytes, size_t *length)
 {
-	FILE *file = fopen(path, "re");
-	char *bytes, *text = NULL;
-	size_t got;
-	bool fine;
+	struct stat about;
+	ssize_t got;
 
-	if (file == NULL)
+	if (!may_block && (fstat(file, &about) != 0 || !S_ISREG(about.st_mode)))
+		return "it is not a regular file";
+	while ((got = read(file, bytes + *length, TEXT_FILE_MAX + 1 - *length)) != 0)
 	{
-		(void) snprintf(error, CONFIG_ERROR_SIZE, "could not open %.700s: %s", path,
-						strerror(errno));
+		if (got > 0)
+			*length += (size_t) got;
+		else if (errno != EINTR)
+			return strerror(errno);
+	}
+	return NULL;
+}
+
+char *
+text_read(const char *path, bool may_block, size_t *length, char error[TEXT_ERROR_SIZE])
+{
+	int file = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC | (may_block ? 0 : O_NONBLOCK));
+	char *bytes, *text = NULL;
+	const char *why;
+	size_t got = 0;
+
+	if (file < 0)
+	{
+		(void) snprintf(error, TEXT_ERROR_SIZE, "could not open %.700s: %s", path, strerror(errno));
 		return NULL;
 	}
 	bytes = malloc(TEXT_FILE_MAX + 1);
-	Check(bytes != NULL);
-	got = fread(bytes, 1, TEXT_FILE_MAX + 1, file);
-	fine = !ferror(file) && got <= TEXT_FILE_MAX;
-	if (ferror(file))
-		(void) snprintf(error, CONFIG_ERROR_SIZE, "%.700s: could not be read: %s", path,
-						strerror(errno));
-	else if (!fine)
-		(void) snprintf(error, CONFIG_ERROR_SIZE, "%.700s: file is larger than %d bytes", path,
+	why = bytes != NULL ? read_bytes(file, may_block, bytes, &got) : "out of memory";
+	(void) close(file);
+	if (why != NULL)
+		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: could not be read: %s", path, why);
+	else if (got > TEXT_FILE_MAX)
+		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: file is larger than %d bytes", path,
 						TEXT_FILE_MAX);
-	(void) fclose(file);
-	if (fine)
-	{
-		text = malloc(TEXT_DECODED_MAX(got));
-		Check(text != NULL);
+	else if ((text = malloc(TEXT_DECODED_MAX(got))) == NULL)
+		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: out of memory", path);
+	else
 		*length = text_decode(bytes, got, text);
-	}
 	free(bytes);
 	return text;
+}
+
+/* ---- NAME=VALUE lines ---- */
+
+static char *
+trim_in_place(char *text)
+{
+	size_t length = strlen(text);
+
+	while (length > 0 && isblank((unsigned char) text[length - 1]))
+		length--;
+	text[length] = '\0';
+	return text + strspn(text, " \t");
+}
+
+char *
+text_next_line(char **rest)
+{
+	char *line = strsep(rest, "\n");
+	bool in_name = false, in_value = false;
+
+	if (line == NULL)
+		return NULL;
+	/* As in YAML, '#' begins a comment only after a space.  But a member may be named "node #1". */
+	for (char *at = line; *at != '\0'; at++)
+	{
+		if (*at == '#' && !in_name && (at == line || isblank((unsigned char) at[-1])))
+		{
+			*at = '\0';
+			break;
+		}
+		if (*at == '=' || *at == ',')
+			in_value = *at == '=';
+		if (!isblank((unsigned char) *at))
+			in_name = !in_value && *at != ',';
+	}
+	return trim_in_place(line);
+}
+
+bool
+text_split_pair(char *pair, char **name, char **value, char error[TEXT_ERROR_SIZE])
+{
+	static const char *const foreign[] = {"#", ";", "//", "- ", "\"", "'"};
+	char buffer[ODDITY_SIZE];
+	const char *odd = text_damage(pair);
+
+	*name = trim_in_place(strsep(&pair, "="));
+	*value = pair != NULL ? trim_in_place(pair) : NULL;
+	if (odd == NULL)
+		odd = *value == NULL ? text_oddity(*name, strlen(*name), buffer)
+							 : text_edge_fault(*name, strlen(*name), buffer);
+	if (odd == NULL && *value != NULL)
+		odd = text_oddity(*value, strlen(*value), buffer);
+	for (size_t i = 0; odd == NULL && i < lengthof(foreign); i++)
+		if (strncmp(*name, foreign[i], strlen(foreign[i])) == 0)
+			odd = "punctuation before the name (a comment line starts with #)";
+	if (odd == NULL && *value != NULL)
+		return true;
+	/* Shows only the first word, because the rest may be a password. */
+	(void) snprintf(error, TEXT_ERROR_SIZE, "expected name=value: %.*s%s%s",
+					(int) Min(strcspn(*name, " \t"), 200), *name, odd != NULL ? "; found " : "",
+					odd != NULL ? odd : "");
+	return false;
 }
 
 /* ---- characters that nobody can have meant ---- */
@@ -259,6 +337,42 @@ text_edge_fault(const char *value, size_t length, char name[ODDITY_SIZE])
 			return describe(oddity, code, name);
 	}
 	return NULL;
+}
+
+static bool
+is_invisible(uint32_t code)
+{
+	return code <= ' ' || code == 0xa0 || (code >= 0x2000 && code <= 0x200f) || code == 0x202f ||
+		   code == 0x2060 || code == 0x3000 || code == BYTE_ORDER_MARK;
+}
+
+bool
+text_has_stray_space(const void *secret, size_t length)
+{
+	Source source = {.at = secret, .end = (const uint8_t *) secret + length, .high = -1};
+	bool is_stray = false;
+
+	while (source.end > source.at && (source.end[-1] == '\n' || source.end[-1] == '\r'))
+		source.end--;
+	while (source.at < source.end)
+	{
+		bool is_first = source.at == secret;
+		uint32_t code = next_utf8(&source);
+
+		/* A binary secret may begin or end with any byte. */
+		if (code == REPLACEMENT)
+			return false;
+		is_stray |= (is_first || source.at == source.end) && is_invisible(code);
+	}
+	return is_stray;
+}
+
+void
+text_check_secret(const char *source, const void *secret, size_t length)
+{
+	if (text_has_stray_space(secret, length))
+		log_warn("a secret begins or ends with a space or invisible character: using it unchanged",
+				 LOG_TEXT("source", source));
 }
 
 const char *

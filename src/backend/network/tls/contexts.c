@@ -19,6 +19,7 @@
 #include "base/port/clock.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/textfile.h"
 #include "network/tls/contexts.h"
 #include "network/tls/tls.h"
 #include "tls_int.h"
@@ -356,6 +357,16 @@ set_options(void)
 	sides[TLS_TO_PEERS].options = to_peers;
 }
 
+void
+tls_check_secret_file(const char *path)
+{
+	TlsFile file;
+
+	if (tls_file_read(path, false, &file) == NULL)
+		text_check_secret(path, file.bytes, file.length);
+	tls_file_free(&file);
+}
+
 /* No CA signs the certificates of --peer-auto-tls, so these settings would reject every peer. */
 static void
 drop_verification(TlsOptions *options)
@@ -375,6 +386,8 @@ make_certificates(void)
 	static SelfSigned for_clients, for_peers;
 	Side *clients = &sides[TLS_CLIENTS], *peers = &sides[TLS_PEERS];
 
+	if (*config.peer_secret_file != '\0')
+		tls_check_secret_file(config.peer_secret_file);
 	if (config.auto_tls && clients->wanted && *config.cert_file == '\0')
 	{
 		if (!selfsigned_make("client", config_served_urls(&config), &for_clients))

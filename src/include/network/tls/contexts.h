@@ -86,4 +86,7 @@ must_check extern bool tls_contexts_import(TlsSide side, int file);
  */
 extern void tls_contexts_keep(TlsSide side);
 
+/* Warns of stray spaces in a secret.  Loading the file reports all other errors. */
+extern void tls_check_secret_file(const char *path);
+
 #endif /* TLS_CONTEXTS_H */

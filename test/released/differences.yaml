@@ -15,6 +15,20 @@
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
 f6b53d1:
+  - value: server/*/max-connections
+    lifted: small containers accept as many connections as with 0.15.0
+  - value: server/*/small-quota/leased-puts
+    lifted: the puts of a transaction share the pages of the lease index
+  - suite: test/regress/witness_server.py
+    test: test_mistakes_are_told
+    old: '"--client-cert-auth"), 2'
+    new: '"--client-cert-auth", "--strict-security"), 2'
+    lifted: a TLS option without effect is refused only with --strict-security
+  - suite: test/cluster/membersfile.py
+    test: test_bad_flags
+    old: '([WAIT], "--shutdown-quorum-wait needs --initial-cluster-state=auto"),'
+    new: ''
+    lifted: --shutdown-quorum-wait also works with static membership
   - value: chart/accepts/persistence.size=*
     lifted: a quota that does not fit into the volume causes only a warning
   - suite: test/kubernetes/chart.py
@@ -29,6 +43,21 @@ f6b53d1:
             else done.returncode != 0 and message in done.stderr, done.stderr)
 
 c6ff8e1:
+  - value: server/*/small-quota/leased-puts
+    lifted: the puts of a transaction share the pages of the lease index
+  - suite: test/regress/regress.py
+    file: test/regress/expected/change.out
+    old: |
+      Downgrade validate success, cluster version 3.7
+      $ downgrade validate 3.6 -w json
+      {"header":{"cluster_id":CLUSTER,"member_id":MEMBER,"revision":1,"raft_term":N},"version":"3.7"}
+    new: |
+      ! Error: etcdserver: invalid downgrade target version
+      [exit 1]
+      $ downgrade validate 3.6 -w json
+      ! Error: etcdserver: invalid downgrade target version
+      [exit 1]
+    corrected: validate approved a downgrade that enable then refused
   - suite: test/kubernetes/chart.py
     lifted: >-
       the hook Job refused every upgrade without a quorum. Members now read the list themselves, so

@@ -14,7 +14,7 @@ import pytest
 
 import alone
 from auto import AUTO, Pods, lose_volume, page, waits, writing
-from cluster import STEADY_MS
+from cluster import STEADY_MS, Cluster
 from node import PATIENCE, Client, Node, check, wait_until, without
 
 pytestmark = pytest.mark.slow
@@ -160,6 +160,18 @@ def test_restarts(options):
         check(third.logged("--shutdown-quorum-wait has expired"), "the expiry is not logged")
 
 
+def test_wait_with_static_membership(program):
+    with Cluster(program, 3, flags=[WAIT]) as cluster:
+        cluster.start()
+        first, second, _ = cluster.members.values()
+        terminate(first)
+        stop_cleanly(first)
+        terminate(second)
+        any_delays(second)
+        first.launch()
+        stop_cleanly(second)
+
+
 def test_edited_files(options):
     """A commented-out member leaves, and no other punctuation becomes part of a name."""
     with FilePods(options, 3) as pods:
@@ -264,7 +276,6 @@ def test_restored_seed(options):
 def test_bad_flags(program):
     with Node(program, start=False) as node:
         for flags, text in [(["--members-file=list"], "--members-file needs --initial-cluster-state=auto"),
-                            ([WAIT], "--shutdown-quorum-wait needs --initial-cluster-state=auto"),
                             (["--members-file=list", AUTO], "mutually exclusive"),
                             (["--auto-enable-auth"], "set --root-password-file")]:
             ended = subprocess.run(node.argv() + flags, capture_output=True, text=True, timeout=PATIENCE)

@@ -570,7 +570,7 @@ update_links(void)
 static bool
 allocate_reconciler(Shm *shm, uint32_t *slot)
 {
-	return (config_is_auto() || node.has_force_request ||
+	return (config_is_auto() || config.shutdown_quorum_wait != 0 || node.has_force_request ||
 			atomic_load(&shm->root->declared) != DECLARED_NOT) &&
 		   slot_allocate_reconciler(shm, slot);
 }

@@ -414,10 +414,8 @@ check_auto_flags(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
 	bool has_file = *of->members_file != '\0';
 
-	if ((has_file || of->shutdown_quorum_wait != 0) &&
-		strcmp(of->initial_cluster_state, "auto") != 0)
-		return refuse(error, "--%s needs --initial-cluster-state=auto",
-					  has_file ? "members-file" : "shutdown-quorum-wait");
+	if (has_file && strcmp(of->initial_cluster_state, "auto") != 0)
+		return refuse(error, "--members-file needs --initial-cluster-state=auto");
 	if (has_file && config_is_set("initial-cluster") && *of->initial_cluster != '\0')
 		return refuse(error, "--members-file and --initial-cluster are mutually exclusive");
 	return true;

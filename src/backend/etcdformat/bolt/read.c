@@ -158,6 +158,13 @@ bolt_read_unreadable(BoltFile *file)
 	return RUSD_IO;
 }
 
+void
+bolt_attach(BoltFile *file, void *mapping, size_t bytes, BoltPager *pager)
+{
+	*file = (BoltFile){.mapping = mapping, .mapping_bytes = bytes, .pager = pager};
+	find_digest(file, (Bytes){mapping, bytes});
+}
+
 static Status
 map(BoltFile *file, int descriptor)
 {
@@ -173,9 +180,7 @@ map(BoltFile *file, int descriptor)
 	mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, descriptor, 0);
 	if (mapping == MAP_FAILED)
 		return bolt_read_unreadable(file);
-	file->mapping = mapping;
-	file->mapping_bytes = (size_t) about.st_size;
-	find_digest(file, (Bytes){mapping, file->mapping_bytes});
+	bolt_attach(file, mapping, (size_t) about.st_size, NULL);
 	return RUSD_OK;
 }
 
@@ -249,17 +254,40 @@ bolt_read_enter(BoltCursor *cursor, Bytes page)
 }
 
 static Status
+bolt_load(BoltFile *file, uint64_t offset, uint64_t bytes)
+{
+	return file->pager != NULL ? file->pager->load(file->pager, offset, bytes) : RUSD_OK;
+}
+
+void
+bolt_release_before(const BoltCursor *cursor)
+{
+	const BoltFile *file = cursor->file;
+	uint64_t offset = file->bytes.length;
+
+	if (file->pager == NULL)
+		return;
+	for (int i = 0; i < cursor->depth; i++)
+		offset = Min(offset, (uint64_t) (cursor->path[i].page.data - file->bytes.data));
+	file->pager->release(file->pager, offset);
+}
+
+static Status
 enter_number(BoltCursor *cursor, uint64_t number)
 {
 	BoltFile *file = cursor->file;
 	uint64_t size = file->meta.page_size;
 	BoltPage header;
 	Bytes page;
+	Status status;
 
 	if (number < 2 || number >= file->meta.end)
 		return bolt_read_damaged(
 			file, "reference to page %" PRIu64 ", but there are only %" PRIu64 " pages", number,
 			file->meta.end);
+	status = bolt_load(file, number * size, size);
+	if (status != RUSD_OK)
+		return status;
 	page = (Bytes){file->bytes.data + number * size, size};
 	header = header_of(page);
 	if (header.id != number)
@@ -269,7 +297,8 @@ enter_number(BoltCursor *cursor, uint64_t number)
 		return bolt_read_damaged(file, "page %" PRIu64 " extends beyond the end of the file",
 								 number);
 	page.length += header.overflow * size;
-	return bolt_read_enter(cursor, page);
+	status = bolt_load(file, number * size, page.length);
+	return status == RUSD_OK ? bolt_read_enter(cursor, page) : status;
 }
 
 /* `offset` is where an element begins, and `pos` counts from there. */

@@ -18,6 +18,15 @@
  */
 #define BOLT_DIGEST_BYTES 32
 
+/* Fills the mapping of a file on demand. */
+typedef struct BoltPager BoltPager;
+struct BoltPager
+{
+	Status (*load)(BoltPager *self, uint64_t offset, uint64_t bytes);
+	/* Nothing points before this offset any more. */
+	void (*release)(BoltPager *self, uint64_t offset);
+};
+
 typedef struct BoltFile
 {
 	Bytes bytes; /* the database, without the digest that follows it */
@@ -27,6 +36,7 @@ typedef struct BoltFile
 	char message[200];
 	void *mapping; /* what bolt_open() has mapped */
 	size_t mapping_bytes;
+	BoltPager *pager; /* NULL: all bytes are readable */
 } BoltFile;
 
 /*
@@ -41,6 +51,8 @@ extern void bolt_close(BoltFile *file);
  */
 extern Status bolt_map(BoltFile *file, const char *path);
 extern Status bolt_examine(BoltFile *file);
+/* Like bolt_map(), and takes over the mapping.  Load the meta pages before bolt_examine(). */
+extern void bolt_attach(BoltFile *file, void *mapping, size_t bytes, BoltPager *pager);
 /* Like bolt_open(), for bytes that are in memory already. */
 extern Status bolt_open_bytes(BoltFile *file, Bytes bytes);
 
@@ -69,6 +81,8 @@ typedef struct BoltCursor
  */
 extern Status bolt_first(BoltCursor *cursor, BoltFile *file, const Bytes *bucket);
 extern Status bolt_next(BoltCursor *cursor);
+/* Lets a pager free the pages before the cursor.  Other cursors and earlier pairs become invalid. */
+extern void bolt_release_before(const BoltCursor *cursor);
 /*
  * `bucket` is a name in the root bucket.  Returns RUSD_END if the bucket is empty or does not
  * exist.

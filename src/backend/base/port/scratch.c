@@ -6,8 +6,10 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
+#include "base/port/fs.h"
 #include "base/port/scratch.h"
 
 const char *
@@ -33,4 +35,15 @@ scratch_file(const char *directory)
 		return -1;
 	}
 	return file;
+}
+
+uint64_t
+scratch_free_bytes(const char *directory)
+{
+	int file = directory != NULL ? open(directory, O_PATH | O_CLOEXEC) : -1;
+	int64_t bytes = file >= 0 ? fs_free_bytes(file) : -1;
+
+	if (file >= 0)
+		close(file);
+	return bytes >= 0 ? (uint64_t) bytes : UINT64_MAX;
 }

@@ -184,6 +184,13 @@ rlimits_fit(ShmLayout *layout, uint64_t frames_min)
 	return fits;
 }
 
+uint64_t
+rlimits_frames(const ShmLayout *layout, uint64_t frames_min)
+{
+	return Min(frames_within(&address_space, layout, frames_min),
+			   frames_within(&file_size, layout, frames_min));
+}
+
 void
 rlimits_explain(const ShmLayout *layout)
 {

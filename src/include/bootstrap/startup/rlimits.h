@@ -18,6 +18,8 @@ extern uint32_t rlimits_slots(const ShmLayout *layout, uint64_t frames_min);
  * impossible, it logs the limit that is needed and returns false.
  */
 extern bool rlimits_fit(ShmLayout *layout, uint64_t frames_min);
+/* Returns the most frames, from `frames_min` to those of the layout, that the limits allow. */
+extern uint64_t rlimits_frames(const ShmLayout *layout, uint64_t frames_min);
 /* For an offline command whose shm_create() has failed: names the limit at fault, if there is one. */
 extern void rlimits_explain(const ShmLayout *layout);
 

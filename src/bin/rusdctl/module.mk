@@ -37,6 +37,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/recoverplan.o
 RUSDCTL_OBJS += src/bin/rusdctl/recoverprint.o
 RUSDCTL_OBJS += src/bin/rusdctl/recoverundo.o
 RUSDCTL_OBJS += src/bin/rusdctl/choose.o
+RUSDCTL_OBJS += src/bin/rusdctl/rehearse.o
 RUSDCTL_OBJS += src/bin/rusdctl/remotearchive.o
 RUSDCTL_OBJS += src/bin/rusdctl/report.o
 RUSDCTL_OBJS += src/bin/rusdctl/usage.o

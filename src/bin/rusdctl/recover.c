@@ -133,6 +133,20 @@ read_history(Plan *plan)
 	return cluster_copy(plan, given.revision, true);
 }
 
+static void
+check_digest(const char *path)
+{
+	BoltFile file;
+
+	dbfile_open(&file, path);
+	if (file.digest == NULL && !given.skip_hash_check)
+		ctl_fail(EXIT_ERROR,
+				 "%s has no checksum: it is truncated, or a copy of a member's database, which "
+				 "needs --skip-hash-check",
+				 path);
+	bolt_close(&file);
+}
+
 static KeyFile
 read_backup(Plan *plan, RestoreTarget target)
 {
@@ -144,16 +158,11 @@ read_backup(Plan *plan, RestoreTarget target)
 						  .range_count = plan->range_count,
 						  .output = keys.stream,
 						  .revision = target.revision};
-	BoltFile file;
 
-	dbfile_open(&file, source.path);
-	if (file.digest == NULL && !given.skip_hash_check)
-		ctl_fail(EXIT_ERROR,
-				 "%s has no checksum: it is truncated, or a copy of a member's database, which "
-				 "needs --skip-hash-check",
-				 source.path);
-	bolt_close(&file);
-	source.target = target;
+	if (source.path != NULL)
+		check_digest(source.path);
+	else
+		source.archive->skips_digest = given.skip_hash_check;
 	offline_begin("recover", "info", NULL);
 	if (!restore_extract_source(&source, &extract))
 		leave(EXIT_ERROR);

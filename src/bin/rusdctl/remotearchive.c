@@ -1,6 +1,6 @@
 /*
  * remotearchive.c
- *	  Downloads --archive-remote for a command, cleans up after it, and records rehearsals.
+ *	  Prepares an archive for a command, cleans up after it, and records rehearsals.
  *
  * The command runs in a child, so that even a crash leaves no copy of the data behind, and counts as a
  * failed rehearsal.
@@ -16,8 +16,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "backup/restore/fetch.h"
-#include "base/port/scratch.h"
 #include "ctl.h"
 #include "remotearchive.h"
 
@@ -70,7 +68,7 @@ remote_archive_record(const Catalog *catalog, bool has_succeeded)
 		!(has_succeeded ? catalog_put_marker(catalog, MARKER_REHEARSED, "") &&
 							  catalog_remove_marker(catalog, MARKER_REHEARSAL_FAILED, "")
 						: catalog_put_marker(catalog, MARKER_REHEARSAL_FAILED, "")))
-		ctl_fail(EXIT_ERROR, "could not record the rehearsal in --archive-remote: %s",
+		ctl_fail(EXIT_ERROR, "could not record the rehearsal in the archive: %s",
 				 catalog->storage->message);
 	if (has_succeeded)
 		printf("The latest backup and the WAL after it restore\n");
@@ -78,7 +76,7 @@ remote_archive_record(const Catalog *catalog, bool has_succeeded)
 
 /* Returns in the child only. */
 static void
-remote_archive_supervise(const Fetch *fetch)
+remote_archive_supervise(const Archive *archive)
 {
 	pid_t parent = getpid();
 	sigset_t signals, before;
@@ -103,58 +101,48 @@ remote_archive_supervise(const Fetch *fetch)
 	if (child < 0)
 		(void) fprintf(stderr, "Error: could not fork: %s\n", strerror(errno));
 	status = child < 0 ? EXIT_ERROR : remote_archive_wait(child, &signals);
-	if (nftw(fetch->directory, remote_archive_remove, FILES_OPEN, FTW_DEPTH | FTW_PHYS) != 0)
+	if (nftw(archive->scratch, remote_archive_remove, FILES_OPEN, FTW_DEPTH | FTW_PHYS) != 0)
 		remote_archive_warn(
-			ctl_printf("could not remove %s: %s", fetch->directory, strerror(errno)));
+			ctl_printf("could not remove %s: %s", archive->scratch, strerror(errno)));
 	(void) sigprocmask(SIG_SETMASK, &before, NULL);
-	if (fetch->purpose == FETCH_REHEARSAL)
-		remote_archive_record(fetch->catalog, status == 0);
+	if (archive->purpose == PURPOSE_REHEARSAL && !archive_has_target(archive))
+		remote_archive_record(archive->catalog, status == 0);
+	else if (archive->purpose == PURPOSE_REHEARSAL && status == 0)
+		printf("The archive restores to the target\n");
 	exit(status);
 }
 
-static const char *
-remote_archive_fetch(const char *scratch, const char *token, RestoreTarget target,
-					 FetchPurpose purpose)
+Archive *
+archive_prepare(const char *local, const char *scratch, const char *token, RestoreTarget target,
+				ArchivePurpose purpose)
 {
 	static Storage storage;
 	static Catalog catalog;
+	static Archive archive;
+	const char *flag = local != NULL ? "--archive" : "--archive-remote";
 	char *directory = ctl_printf("%s/rusd-archive.XXXXXX", scratch);
-	Fetch fetch = {.catalog = &catalog,
-				   .directory = directory,
-				   .target = target,
-				   .purpose = purpose,
-				   .warn = remote_archive_warn};
 
-	storage = storage_remote(remote_archive_program, remote_archive);
+	if (local != NULL && remote_archive != NULL)
+		ctl_fail(EXIT_BAD_ARGS, "--archive-remote cannot be used with --archive");
+	if (local != NULL && *local == '\0')
+		ctl_fail(EXIT_ERROR, "--archive is empty");
+	storage = local != NULL ? storage_directory(local)
+							: storage_remote(remote_archive_program, remote_archive);
+	archive = (Archive){
+		.catalog = &catalog, .target = target, .purpose = purpose, .warn = remote_archive_warn};
 	/* If it is ignored, the kernel discards the exit status of children. */
 	(void) signal(SIGCHLD, SIG_DFL);
 	if (!catalog_read(&catalog, &storage, token))
-		ctl_fail(EXIT_ERROR, "could not read --archive-remote: %s", storage.message);
+		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, storage.message);
 	if (token == NULL && catalog.has_other_token)
-		ctl_fail(EXIT_ERROR, "--archive-remote has clusters with different tokens: %s",
-				 purpose == FETCH_REHEARSAL ? "set --initial-cluster-token"
-											: "add the subdirectory of one history to the path");
+		ctl_fail(EXIT_ERROR, "%s has clusters with different tokens: %s", flag,
+				 purpose == PURPOSE_REHEARSAL ? "set --initial-cluster-token"
+											  : "add the subdirectory of one history to the path");
+	if (local != NULL && purpose != PURPOSE_REHEARSAL)
+		return &archive;
 	if ((mkdir(scratch, 0700) != 0 && errno != EEXIST) || mkdtemp(directory) == NULL)
 		ctl_fail(EXIT_IO, "could not create a directory in %s: %s", scratch, strerror(errno));
-	remote_archive_supervise(&fetch);
-	if (!fetch_archive(&fetch))
-		ctl_fail(EXIT_ERROR, "--archive-remote: %s", fetch.message);
-	(void) fprintf(stderr, "Downloaded %s%s and the WAL after it\n", fetch.history,
-				   strrchr(fetch.backup, '/'));
-	return directory;
-}
-
-const char *
-remote_archive_download(bool has_local_source, RestoreTarget target, bool wants_all_wal)
-{
-	if (has_local_source)
-		ctl_fail(EXIT_BAD_ARGS, "--archive-remote cannot be used with --archive or a file");
-	return remote_archive_fetch(scratch_directory(), NULL, target,
-								wants_all_wal ? FETCH_ALL_WAL : FETCH_MANUAL);
-}
-
-const char *
-remote_archive_rehearse(const char *scratch, const char *token)
-{
-	return remote_archive_fetch(scratch, token, (RestoreTarget){.revision = 0}, FETCH_REHEARSAL);
+	archive.scratch = directory;
+	remote_archive_supervise(&archive);
+	return &archive;
 }

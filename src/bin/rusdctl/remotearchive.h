@@ -1,16 +1,13 @@
 /*
  * remotearchive.h
- *	  --archive-remote for the snapshot commands.
- *
- * Both functions download into a temporary directory, and return its path in a child process.  The
- * parent waits for that child, removes the directory, and exits with the child's status.
+ *	  --archive and --archive-remote for the offline commands.
  *
  * src/bin/rusdctl/remotearchive.h
  */
 #ifndef RUSDCTL_REMOTEARCHIVE_H
 #define RUSDCTL_REMOTEARCHIVE_H
 
-#include "backup/restore/archive.h"
+#include "backup/catalog/archive.h"
 
 extern const char *remote_archive;
 extern const char *remote_archive_program;
@@ -21,10 +18,15 @@ extern const char *remote_archive_program;
 		"rclone-program", FLAG_TEXT, &remote_archive_program, "name or path of rclone", "rclone"   \
 	}
 
-/* `has_local_source` is true if the user has also named a file or --archive, which is an error. */
-extern const char *remote_archive_download(bool has_local_source, RestoreTarget target,
-										   bool wants_all_wal);
-/* The parent also records the outcome in the archive.  `token` may be NULL. */
-extern const char *remote_archive_rehearse(const char *scratch, const char *token);
+/*
+ * Reads the catalogue of --archive-remote or of the directory `local`, or ends the program.  `token`
+ * may be NULL.
+ *
+ * A remote archive or a rehearsal gets a temporary directory in `scratch`, and the function returns in
+ * a child.  The parent waits, removes the directory, records a rehearsal that has no target, and exits
+ * with the child's status.
+ */
+extern Archive *archive_prepare(const char *local, const char *scratch, const char *token,
+								RestoreTarget target, ArchivePurpose purpose);
 
 #endif /* RUSDCTL_REMOTEARCHIVE_H */

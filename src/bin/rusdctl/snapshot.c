@@ -23,6 +23,7 @@
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
+#include "rehearse.h"
 #include "remotearchive.h"
 #include "snapshot.h"
 
@@ -199,30 +200,24 @@ snapshot_run_status(int argc, char **argv)
 
 /* ==== the archive ==== */
 
-static const char *
-find_backup(const char *directory, RestoreTarget target, Status (*find)(Archive *, char *))
+RestoreSource
+archive_source(const char *backup, const char *local, RestoreTarget target, bool lists_changes)
 {
-	char *path = ctl_alloc(PATH_MAX);
-	Archive found;
-	Status status = archive_open(&found, directory, target);
-
-	if (status == RUSD_OK)
-		status = find(&found, path);
-	if (status != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s", found.message);
-	archive_close(&found);
-	return path;
+	/* A script may pass an empty --archive together with a file. */
+	if (backup != NULL && remote_archive == NULL && (local == NULL || *local == '\0') &&
+		target.revision == 0 && target.wall_ms == 0)
+		return (RestoreSource){.path = backup};
+	return (RestoreSource){.path = backup,
+						   .archive =
+							   archive_prepare(local, scratch_directory(), NULL, target,
+											   lists_changes ? PURPOSE_CHANGES : PURPOSE_MANUAL)};
 }
 
-RestoreSource
-archive_source(const char *backup, const char *local, RestoreTarget target, bool wants_all_wal)
+static void
+report_downloaded(const Archive *source)
 {
-	if (remote_archive != NULL)
-		local = remote_archive_download(local != NULL || backup != NULL, target, wants_all_wal);
-	if (backup == NULL)
-		backup =
-			find_backup(local, target, wants_all_wal ? archive_find_oldest : archive_find_backup);
-	return (RestoreSource){.path = backup, .archive = local};
+	if (remote_archive != NULL && *source->backup.name != '\0')
+		ctl_complain("Downloaded %s/%s and the WAL after it", source->history, source->backup.name);
 }
 
 uint64_t
@@ -265,12 +260,12 @@ run_changes(int argc, char **argv)
 	listing.is_prefix = changes_prefix != NULL;
 	if (listing.is_prefix)
 		listing.key = changes_prefix;
-	source = archive_source(argv[0], directory, (RestoreTarget){.revision = listing.after},
-							listing.after == 0);
+	source = archive_source(argv[0], directory, (RestoreTarget){.revision = listing.after}, true);
 	offline_begin("changes", "info", NULL);
 	/* leave() would report an unwritable standard output again. */
 	if (!restore_list_changes(&source, &listing))
 		exit(EXIT_ERROR);
+	report_downloaded(source.archive);
 	return 0;
 }
 
@@ -324,14 +319,20 @@ Flag import_flags[] = {
 	FLAGS_OF_THE_MEMBER,
 	{0}};
 
+#define TARGET_FLAGS                                                                               \
+	{"to-revision", FLAG_INT, &to_revision, "last revision to restore from the archive",           \
+	 "the newest"},                                                                                \
+	{                                                                                              \
+		"to-time", FLAG_TEXT, &to_time,                                                            \
+			"recovery target: \"2026-12-21 14:03:20\" (local time) or 2026-12-21T13:03:20Z",       \
+			"the newest"                                                                           \
+	}
+
 static Flag restore_flags[] = {
 	{"archive", FLAG_TEXT, &archive,
 	 "WAL archive to replay after the snapshot (point-in-time recovery)"},
 	REMOTE_ARCHIVE_FLAGS,
-	{"to-revision", FLAG_INT, &to_revision, "last revision to restore from the archive",
-	 "the newest"},
-	{"to-time", FLAG_TEXT, &to_time,
-	 "recovery target: \"2026-12-21 14:03:20\" (local time) or 2026-12-21T13:03:20Z", "the newest"},
+	TARGET_FLAGS,
 	{"skip-existing", FLAG_BOOL, &skip_existing,
 	 "do nothing if the data directory already has a rusd member, as in an init container"},
 	FLAGS_OF_THE_MEMBER,
@@ -356,7 +357,10 @@ make_directory(const RestoreSource *source)
 		NULL};
 
 	offline_begin("restore", "info", flags);
-	return restore_directory(source, (uint64_t) bump_revision) ? 0 : EXIT_ERROR;
+	if (!restore_directory(source, (uint64_t) bump_revision))
+		return EXIT_ERROR;
+	report_downloaded(source->archive);
+	return 0;
 }
 
 static void
@@ -369,42 +373,24 @@ check_numbers(void)
 		ctl_fail(EXIT_BAD_ARGS, "--mark-compacted required if --bump-revision > 0");
 }
 
-static int
-run_restore(int argc, char **argv)
+static RestoreTarget
+recovery_target(void)
 {
-	const char *path = argv[0];
-	DirFacts facts;
-	BoltFile file;
-
-	if (argc > 1 || (argc == 0 && archive == NULL && remote_archive == NULL))
-		ctl_fail(EXIT_BAD_ARGS, "snapshot restore requires exactly one argument");
-	check_numbers();
 	if (to_revision < 0 || (to_revision > 0 && to_time != NULL))
 		ctl_fail(EXIT_BAD_ARGS,
 				 "--to-revision must not be negative, and cannot be used with --to-time");
 	if ((to_revision > 0 || to_time != NULL) && archive == NULL && remote_archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
-	/* The restore itself refuses any other directory that is not free. */
-	if (skip_existing && datadir_classify(restore_target(), "", &facts) == DIR_MEMBER &&
-		facts.data->has_version && datadir_read_member(&facts) == DIR_MEMBER)
-	{
-		printf("Nothing restored: %s already has a member\n", restore_target());
-		return 0;
-	}
-	if (remote_archive != NULL)
-		archive = remote_archive_download(
-			archive != NULL || argc > 0,
-			(RestoreTarget){.revision = to_revision,
-							.wall_ms = to_time != NULL ? archive_time(to_time) : 0},
-			false);
-	if (argc == 0)
-		/* The newest backup that has no changes after the target; what is 0 does not count. */
-		path = find_backup(archive,
-						   (RestoreTarget){.revision = to_revision,
-										   .wall_ms = to_time != NULL ? archive_time(to_time) : 0},
-						   archive_find_backup);
+	return (RestoreTarget){to_revision, to_time != NULL ? archive_time(to_time) : 0};
+}
+
+static const char *
+checked_snapshot(const char *path)
+{
+	BoltFile file;
+
 	/* An export may include entries that the cluster has replaced by the archived ones. */
-	if (archive != NULL && data_owning_db(path) != NULL)
+	if ((archive != NULL || remote_archive != NULL) && data_owning_db(path) != NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--archive needs a backup, not the data of a stopped member");
 	path = resolve_snapshot(path, data_dir != NULL ? data_dir : ".");
 	if (!skip_hash_check)
@@ -418,19 +404,45 @@ run_restore(int argc, char **argv)
 				 "copy of a member's database",
 				 path);
 	bolt_close(&file);
-	return make_directory(
-		&(RestoreSource){.path = path,
-						 .archive = archive,
-						 .target = {.revision = to_revision,
-									.wall_ms = to_time != NULL ? archive_time(to_time) : 0}});
+	return path;
+}
+
+static int
+run_restore(int argc, char **argv)
+{
+	RestoreSource source;
+	RestoreTarget target;
+	DirFacts facts;
+
+	if (argc > 1 || (argc == 0 && archive == NULL && remote_archive == NULL))
+		ctl_fail(EXIT_BAD_ARGS, "snapshot restore requires exactly one argument");
+	check_numbers();
+	target = recovery_target();
+	/* The restore itself refuses any other directory that is not free. */
+	if (skip_existing && datadir_classify(restore_target(), "", &facts) == DIR_MEMBER &&
+		facts.data->has_version && datadir_read_member(&facts) == DIR_MEMBER)
+	{
+		printf("Nothing restored: %s already has a member\n", restore_target());
+		return 0;
+	}
+	source = archive_source(argc > 0 ? checked_snapshot(argv[0]) : NULL, archive, target, false);
+	if (source.archive != NULL)
+		source.archive->skips_digest = skip_hash_check;
+	return make_directory(&source);
 }
 
 /* ---- rehearse ---- */
 
 static const char *rehearsed_token;
+/* Longer than the default --archive-timeout plus the grace period of archive-behind. */
+static int64_t archive_wait = 90 * NS_PER_S;
 
 static Flag rehearse_flags[] = {
+	{"archive", FLAG_TEXT, &archive, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
+	TARGET_FLAGS,
+	{"archive-wait", FLAG_DURATION, &archive_wait,
+	 "with --endpoints, time for the archive to reach the cluster's revision", "1m30s"},
 	{"data-dir", FLAG_TEXT, &data_dir, "directory for temporary files", "$TMPDIR or /var/tmp"},
 	{"initial-cluster-token", FLAG_TEXT, &rehearsed_token, "token of the archived cluster",
 	 "the only one"},
@@ -439,15 +451,19 @@ static Flag rehearse_flags[] = {
 static int
 run_rehearse(int argc, char **argv)
 {
-	if (argc != 0 || remote_archive == NULL)
-		ctl_fail(EXIT_BAD_ARGS, "snapshot rehearse needs --archive-remote, and no arguments");
-	archive =
-		remote_archive_rehearse(data_dir != NULL ? data_dir : scratch_directory(), rehearsed_token);
-	remote_archive = NULL;
-	data_dir = ctl_printf("%s/restored", archive);
+	RestoreSource source = {.path = NULL};
+
+	(void) argv;
+	if (argc != 0 || (archive == NULL && remote_archive == NULL))
+		ctl_fail(EXIT_BAD_ARGS,
+				 "snapshot rehearse needs --archive-remote or --archive, and no arguments");
+	source.archive = archive_prepare(archive, data_dir != NULL ? data_dir : scratch_directory(),
+									 rehearsed_token, recovery_target(), PURPOSE_REHEARSAL);
+	source.check = rehearsal_check(archive_wait);
+	data_dir = ctl_printf("%s/restored", source.archive->scratch);
 	/* A restore refuses the ID of the archived cluster. */
-	token = archive;
-	return run_restore(0, argv);
+	token = source.archive->scratch;
+	return make_directory(&source);
 }
 
 /* ---- import ---- */
@@ -751,7 +767,8 @@ const Command snapshot_group[] = {
 	 .offline = true},
 	{"rehearse", "", "Prove that the latest backup restores", run_rehearse, rehearse_flags,
 	 "Restores the newest backup and the WAL after it into a temporary directory.\n"
-	 "Records the outcome in the archive, from where the members export it as metrics.",
+	 "With --endpoints, also compares the cluster ID, revision and keys with the live cluster.\n"
+	 "Without a target, records the outcome in the archive, and the members export it as metrics.",
 	 .offline = true},
 	{"changes", "[FILE]", "List the archived changes after a revision", run_changes, changes_flags,
 	 "Prints one tab-separated line per change: revision, PUT or DELETE, key, value.\n"

@@ -15,6 +15,7 @@
 #include "backup/salvage/salvage.h"
 #include "backup/verify/verify.h"
 #include "ctl.h"
+#include "remotearchive.h"
 
 /* The server log would repeat the findings, with advice that is meant for a running member. */
 #define QUIET_LOG_LEVEL "panic"
@@ -214,6 +215,7 @@ Flag salvage_flags[] = {
 	{"data-dir", FLAG_LIST, &data_dir, "data directory of a stopped member; repeat it for each"},
 	{"wal-dir", FLAG_LIST, &wal_dir, "moved WAL directories, one for each --data-dir"},
 	{"archive", FLAG_TEXT, &archive, "archive directory with backups and WAL parts"},
+	REMOTE_ARCHIVE_FLAGS,
 	{"accept-data-loss", FLAG_BOOL, &accepts_loss,
 	 "write what is readable, with a bumped and compacted revision"},
 	{"root-password-file", FLAG_TEXT, &root_password_file,
@@ -300,19 +302,21 @@ salvage_into(const char *path)
 	SalvagePlan plan = {.data_dirs = (char **) data_dirs.items,
 						.wal_dirs = (char **) wal_dirs.items,
 						.count = (uint32_t) data_dirs.count,
-						.archive = archive != NULL ? archive : "",
 						.scratch = dirname(ctl_printf("%s", path)),
 						.accepts_loss = accepts_loss};
 
 	if (wal_dirs.count != 0 && wal_dirs.count != data_dirs.count)
 		ctl_fail(EXIT_BAD_ARGS, "give --wal-dir once for each --data-dir, or not at all");
-	check_outside(plan.scratch, plan.archive);
+	check_outside(plan.scratch, archive != NULL ? archive : "");
 	for (size_t i = 0; i < data_dirs.count; i++)
 	{
 		check_outside(plan.scratch, plan.data_dirs[i]);
 		if (plan.wal_dirs != NULL)
 			check_outside(plan.scratch, plan.wal_dirs[i]);
 	}
+	if (remote_archive != NULL || (archive != NULL && *archive != '\0'))
+		plan.archive =
+			archive_prepare(archive, plan.scratch, NULL, (RestoreTarget){0}, PURPOSE_MANUAL);
 	plan.output = begin_output(path);
 	offline_begin("salvage", QUIET_LOG_LEVEL, (const char *const[]){password_flag, NULL});
 	discard_output_on_crash();

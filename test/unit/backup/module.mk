@@ -1,7 +1,5 @@
 UNIT_TESTS += test_archive
-test_archive_OBJS := src/backend/etcdformat/bolt/read.o src/backend/etcdformat/bolt/schema.o src/backend/base/format/entry.o src/backend/base/format/follow.o src/backend/base/format/ops.o src/backend/base/format/part.o \
-	src/backend/base/format/walformat.o src/backend/base/port/crc32c.o src/backend/backup/restore/archive.o
-test_archive_EXTRA := test/unit/fixtures/bolt_fixture.o test/unit/fixtures/check_failed.o test/unit/fixtures/part_fixture.o
+test_archive_EXTRA := test/unit/fixtures/bolt_fixture.o test/unit/fixtures/part_fixture.o
 UNIT_TESTS += test_archiver
 test_archiver_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
 UNIT_TESTS += test_import

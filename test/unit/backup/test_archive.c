@@ -14,18 +14,24 @@
 #include "../fixtures/bolt_fixture.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/part_fixture.h"
-#include "backup/restore/archive.h"
+#include "backup/catalog/archive.h"
+#include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
 
 #define CLUSTER 7
 
 static char folder[] = "/tmp/test_archive.XXXXXX";
+static char subdirectory[CATALOG_NAME_BYTES]; /* where new files go */
+static uint32_t parts_max;
+static Archive archive;
+static char warnings[4096];
 
 static int
 set_up(void **state)
 {
 	(void) state;
 	(void) snprintf(folder + strlen("/tmp/test_archive."), 7, "XXXXXX");
+	subdirectory[0] = '\0';
 	return mkdtemp(folder) == NULL;
 }
 
@@ -51,7 +57,7 @@ write_file(const char *name, const void *bytes, size_t length)
 	char path[PATH_MAX];
 	int file;
 
-	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
+	(void) snprintf(path, sizeof(path), "%s/%s/%s", folder, subdirectory, name);
 	file = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
 	assert_true(file >= 0);
 	assert_int_equal(write(file, bytes, length), (ssize_t) length);
@@ -76,52 +82,110 @@ add_part(uint64_t cluster_id, uint64_t first, uint64_t last, size_t cut)
 }
 
 /* A database without keys.  A compaction tells which revision it has. */
-static void
-add_backup_of(uint64_t index, uint64_t revision)
+static Bytes
+make_backup(uint64_t index, uint64_t term)
 {
-	static TestFile file;
-	char name[PART_NAME_BYTES];
-	uint8_t number[SCHEMA_REVISION_MAX], bucket[256];
-	const SchemaRevision newest_change = {.main = revision};
-	const TestPair compaction = {.key = SCHEMA_META_FINISHED,
-								 .value = (const char *) number,
-								 .value_length = schema_put_revision(number, &newest_change)};
-	const TestPair meta = {.key = schema_bucket_names[SCHEMA_META],
-						   .value = (const char *) bucket,
-						   .value_length = file_small_bucket(bucket, &compaction, 1),
-						   .is_bucket = true};
+	static struct
+	{
+		TestFile file;
+		uint8_t digest[BOLT_DIGEST_BYTES];
+	} backup;
+	uint8_t numbers[3][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
+	size_t length = schema_put_revision(revision, &(SchemaRevision){.main = 10 * index});
+	const TestPair pairs[] = {
+		{.key = SCHEMA_META_INDEX, .value = (const char *) numbers[0], .value_length = 8},
+		{.key = SCHEMA_META_FINISHED, .value = (const char *) revision, .value_length = length},
+		{.key = SCHEMA_META_CLUSTER, .value = (const char *) numbers[1], .value_length = 8},
+		{.key = SCHEMA_META_TERM, .value = (const char *) numbers[2], .value_length = 8}};
+	TestPair meta = {
+		.key = schema_bucket_names[SCHEMA_META], .value = (const char *) bucket, .is_bucket = true};
+	Digest *digest = digest_begin();
 
+	schema_put_number(numbers[0], index);
+	schema_put_number(numbers[1], CLUSTER);
+	schema_put_number(numbers[2], term);
+	meta.value_length = file_small_bucket(bucket, pairs, lengthof(pairs));
 	for (uint64_t page = 0; page < 2; page++)
-		file_put_meta(&file, page, page, 2);
-	file_put_leaf(&file, 2, 0, &meta, 1);
-	backup_name(name, index);
-	write_file(name, &file, sizeof(file));
+		file_put_meta(&backup.file, page, page, 2);
+	file_put_leaf(&backup.file, 2, 0, &meta, 1);
+	digest_add(digest, &backup.file, sizeof(backup.file));
+	digest_end(digest, backup.digest);
+	return (Bytes){(const uint8_t *) &backup, sizeof(backup)};
 }
 
 static void
 add_backup(uint64_t index)
 {
-	add_backup_of(index, 10 * index);
+	Bytes backup = make_backup(index, 1);
+	char name[PART_NAME_BYTES];
+
+	backup_name(name, index);
+	write_file(name, backup.data, backup.length);
 }
 
-/* The parts that are needed behind the index, as "first-last ..."; or what is wrong. */
+static void
+note_warning(const char *text)
+{
+	(void) snprintf(warnings + strlen(warnings), sizeof(warnings) - strlen(warnings), "%s\n", text);
+}
+
+static Status
+open_archive(BoltFile *file, RestoreTarget target, ArchivePurpose purpose)
+{
+	static Storage storage;
+	static Catalog catalog;
+
+	archive_close(&archive);
+	catalog_free(&catalog);
+	storage = storage_directory(folder);
+	assert_true(catalog_read(&catalog, &storage, NULL));
+	archive = (Archive){.catalog = &catalog,
+						.target = target,
+						.purpose = purpose,
+						.warn = note_warning,
+						.file = file,
+						.parts_max = parts_max};
+	warnings[0] = '\0';
+	return archive_open(&archive);
+}
+
+/* Every entry must come once, and in order. */
+static Status
+apply_entry(void *arg, const WalRecordHeader *record)
+{
+	(void) arg;
+	archive.revision += 10;
+	assert_int_equal(archive.revision, 10 * record->index);
+	return RUSD_OK;
+}
+
+/* Returns the last entry that is applied, or what is wrong. */
+static const char *
+replay(Status status)
+{
+	static char text[40];
+
+	archive.revision = 10 * (int64_t) archive.index;
+	if (status == RUSD_OK)
+		status = archive_replay(&archive, apply_entry, NULL);
+	(void) snprintf(text, sizeof(text), "%s%" PRId64, status == RUSD_END ? "only " : "",
+					archive.revision / 10);
+	return status == RUSD_OK || status == RUSD_END ? text : archive.message + strlen(folder);
+}
+
+static const char *
+replay_after(uint64_t index, uint64_t term, RestoreTarget target)
+{
+	static BoltFile file;
+
+	assert_int_equal(bolt_open_bytes(&file, make_backup(index, term)), RUSD_OK);
+	return replay(open_archive(&file, target, PURPOSE_MANUAL));
+}
+
 static const char *
 choose(uint64_t index, RestoreTarget target)
 {
-	static char text[600];
-	Archive archive;
-
-	text[0] = '\0';
-	assert_int_equal(archive_open(&archive, folder, target), RUSD_OK);
-	if (archive_check(&archive, index, CLUSTER) != RUSD_OK)
-		(void) snprintf(text, sizeof(text), "%s", archive.message + strlen(folder));
-	else
-		for (uint32_t i = 0; i < archive.part_count; i++)
-			(void) snprintf(text + strlen(text), sizeof(text) - strlen(text),
-							"%" PRIu64 "-%" PRIu64 " ", archive.parts[i].first_index,
-							archive.parts[i].last_index);
-	archive_close(&archive);
-	return text;
+	return replay_after(index, 1, target);
 }
 
 static const RestoreTarget newest = {.revision = 0};
@@ -133,26 +197,21 @@ the_log_behind_the_backup_is_taken(void **state)
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 11, 20, 0);
 	add_part(CLUSTER, 21, 30, 0);
-	assert_string_equal(choose(0, newest), "1-10 11-20 21-30 ");
-	assert_string_equal(choose(10, newest), "11-20 21-30 ");
-	assert_string_equal(choose(11, newest), "11-20 21-30 ");
-	assert_string_equal(choose(30, newest), "");
+	assert_string_equal(choose(0, newest), "30");
+	assert_string_equal(choose(10, newest), "30");
+	assert_string_equal(choose(11, newest), "30");
+	assert_string_equal(choose(30, newest), "30");
 	/* The point at 15 tells revision 150. */
-	assert_string_equal(choose(5, (RestoreTarget){.revision = 150}), "1-10 11-20 ");
+	assert_string_equal(choose(5, (RestoreTarget){.revision = 150}), "15");
 	/* The next point, at 15, is later than that.  So the point at 10 is the last one. */
-	assert_string_equal(choose(5, (RestoreTarget){.wall_ms = 14999}), "1-10 11-20 ");
+	assert_string_equal(choose(5, (RestoreTarget){.wall_ms = 14999}), "10");
 }
 
 static const char *
 oldest(void)
 {
-	static char path[PATH_MAX];
-	Archive archive;
-
-	assert_int_equal(archive_open(&archive, folder, newest), RUSD_OK);
-	assert_int_equal(archive_find_oldest(&archive, path), RUSD_OK);
-	archive_close(&archive);
-	return strrchr(path, '/') + 1;
+	(void) open_archive(NULL, newest, PURPOSE_CHANGES);
+	return archive.backup.name;
 }
 
 /* Changes are listed from the oldest backup on, unless a part behind it is missing. */
@@ -187,7 +246,7 @@ parts_may_overlap(void **state)
 	add_part(CLUSTER, 7, 14, 0);
 	add_part(CLUSTER, 7, 20, 0);
 	add_part(CLUSTER, 15, 20, 0);
-	assert_string_equal(choose(0, newest), "1-10 7-20 ");
+	assert_string_equal(choose(0, newest), "20");
 }
 
 static void
@@ -197,10 +256,10 @@ a_missing_part_is_named(void **state)
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 21, 30, 0);
 	assert_string_equal(choose(0, newest), ": the WAL part with entries b to 14 is missing");
-	assert_string_equal(choose(20, newest), "21-30 ");
+	assert_string_equal(choose(20, newest), "30");
 	/* Nothing behind the target is needed. */
-	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "1-10 ");
-	assert_string_equal(choose(0, (RestoreTarget){.wall_ms = 5000}), "1-10 ");
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "9");
+	assert_string_equal(choose(0, (RestoreTarget){.wall_ms = 5000}), "5");
 	/* The missing part tells what was written up to then. */
 	assert_string_equal(choose(0, (RestoreTarget){.wall_ms = 15000}),
 						": the WAL part with entries b to 14 is missing");
@@ -214,7 +273,7 @@ a_damaged_part_is_named(void **state)
 	add_part(CLUSTER, 11, 20, 3);
 	assert_string_equal(choose(0, newest),
 						"/000000000000000b-0000000000000014.part: file is truncated");
-	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "1-10 ");
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "9");
 	write_file("000000000000000b-0000000000000014.part", "", 0);
 	assert_string_equal(choose(0, newest),
 						"/000000000000000b-0000000000000014.part: file is empty");
@@ -233,15 +292,7 @@ a_part_of_another_cluster_is_named(void **state)
 static uint64_t
 backup_for(RestoreTarget target)
 {
-	char path[PATH_MAX];
-	Archive archive;
-	uint64_t index = 0;
-
-	assert_int_equal(archive_open(&archive, folder, target), RUSD_OK);
-	if (archive_find_backup(&archive, path) == RUSD_OK)
-		assert_true(backup_parse(strrchr(path, '/') + 1, &index));
-	archive_close(&archive);
-	return index;
+	return open_archive(NULL, target, PURPOSE_MANUAL) == RUSD_OK ? archive.index : 0;
 }
 
 static void
@@ -266,18 +317,18 @@ the_newest_backup_before_the_target_is_taken(void **state)
 static void
 a_backup_that_cannot_be_read_is_named(void **state)
 {
-	char path[PATH_MAX];
-	Archive archive;
-
 	(void) state;
 	write_file("0000000000000018.db", "cut off", 7);
-	assert_int_equal(archive_open(&archive, folder, newest), RUSD_OK);
-	assert_int_not_equal(archive_find_backup(&archive, path), RUSD_OK);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_MANUAL), RUSD_DAMAGED);
 	assert_non_null(strstr(archive.message, "0000000000000018.db: "));
-	archive_close(&archive);
 	/* An older one will do. */
 	add_backup(9);
 	assert_int_equal(backup_for(newest), 9);
+	assert_non_null(strstr(warnings, "may not be the latest state"));
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
+	add_part(CLUSTER, 1, 30, 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "30");
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_REHEARSAL), RUSD_DAMAGED);
 }
 
 /* A backup that holds more than was asked for cannot be used. */
@@ -287,23 +338,14 @@ a_backup_behind_the_target_is_refused(void **state)
 	(void) state;
 	add_part(CLUSTER, 1, 40, 0);
 	assert_non_null(strstr(choose(24, (RestoreTarget){.wall_ms = 21000}), "use an older one"));
-	assert_string_equal(choose(19, (RestoreTarget){.wall_ms = 21000}), "1-40 ");
+	assert_string_equal(choose(19, (RestoreTarget){.wall_ms = 21000}), "20");
 }
 
 /* The last entry that a restore to this time applies, or what is wrong. */
 static const char *
 end_for(uint64_t wall_ms)
 {
-	static char text[600];
-	Archive archive;
-
-	assert_int_equal(archive_open(&archive, folder, (RestoreTarget){.wall_ms = wall_ms}), RUSD_OK);
-	if (archive_check(&archive, 0, CLUSTER) == RUSD_OK)
-		(void) snprintf(text, sizeof(text), "%" PRIu64, archive.stop_index);
-	else
-		(void) snprintf(text, sizeof(text), "%s", archive.message + strlen(folder));
-	archive_close(&archive);
-	return text;
+	return choose(0, (RestoreTarget){.wall_ms = wall_ms});
 }
 
 /*
@@ -402,21 +444,129 @@ overlapping_parts_pass_a_time_once(void **state)
 static void
 two_histories_are_not_mixed(void **state)
 {
-	Archive archive;
-
 	(void) state;
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 11, 20, 0);
 	put_part(part_make_behind(CLUSTER, 11, 30, 15, 0), 11, 30, 0);
 	add_part(CLUSTER, 31, 40, 0);
 	assert_non_null(strstr(choose(0, newest), "belong to different histories"));
-	assert_string_equal(choose(0, (RestoreTarget){.revision = 50}), "1-10 ");
-	assert_int_equal(archive_open(&archive, folder, newest), RUSD_OK);
-	assert_int_equal(archive_check_term(&archive, 35, 1), RUSD_OK);
-	assert_int_equal(archive_check_term(&archive, 35, 2), RUSD_INVALID);
-	assert_int_equal(archive_check(&archive, 35, CLUSTER), RUSD_OK);
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 50}), "5");
+	assert_non_null(strstr(replay_after(35, 2, newest), "entry 23 has the terms 2 and 1"));
+	assert_string_equal(choose(35, newest), "40");
 	assert_int_equal(archive.fork_index, 11);
-	archive_close(&archive);
+}
+
+/* Entries after the last point may have been written before or after the target time. */
+static void
+a_target_after_the_end_is_not_reached(void **state)
+{
+	(void) state;
+	add_part(CLUSTER, 1, 22, 0);
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 220}), "22");
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 221}), "only 22");
+	assert_string_equal(end_for(19999), "15");
+	assert_string_equal(end_for(20001), "only 20");
+}
+
+/* Even root cannot open a link to itself. */
+static void
+add_unreadable(const char *name)
+{
+	char path[PATH_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", folder, name);
+	assert_int_equal(symlink(name, path), 0);
+}
+
+static void
+unreadable_files_matter_only_after_the_backup(void **state)
+{
+	(void) state;
+	add_backup(5);
+	add_unreadable("0000000000000001-000000000000000a.part");
+	add_part(CLUSTER, 11, 20, 0);
+	assert_non_null(strstr(choose(5, newest), "a.part: file is unreadable"));
+	add_backup(10);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_REHEARSAL)), "20");
+	assert_int_equal(backup_for((RestoreTarget){.wall_ms = 16000}), 10);
+	assert_int_equal(open_archive(NULL, (RestoreTarget){.wall_ms = 6000}, PURPOSE_MANUAL), RUSD_IO);
+	assert_non_null(strstr(replay(open_archive(NULL, newest, PURPOSE_CHANGES)), "unreadable"));
+	assert_true(archive_skip_unreadable(&archive));
+	assert_string_equal(replay(RUSD_OK), "20");
+	add_unreadable("000000000000001e.db");
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_REHEARSAL), RUSD_IO);
+}
+
+static void
+add_history(uint32_t sequence, uint64_t id)
+{
+	char path[PATH_MAX];
+
+	(void) snprintf(subdirectory, sizeof(subdirectory), "%08" PRIu32 "-%016x-%016" PRIx64, sequence,
+					1u, id);
+	(void) snprintf(path, sizeof(path), "%s/%s", folder, subdirectory);
+	assert_int_equal(mkdir(path, 0700), 0);
+}
+
+static void
+histories_are_not_passed_over_silently(void **state)
+{
+	const RestoreTarget early = {.revision = 150};
+
+	(void) state;
+	add_history(1, 0xa);
+	add_backup(5);
+	add_part(CLUSTER, 1, 20, 0);
+	add_history(2, 0xb);
+	add_part(CLUSTER, 31, 40, 0);
+	assert_non_null(strstr(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "but no backup"));
+	add_backup(30);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "40");
+	assert_string_equal(warnings, "");
+	assert_string_equal(replay(open_archive(NULL, early, PURPOSE_UNATTENDED)), "15");
+	assert_non_null(strstr(warnings, "older history"));
+	assert_int_equal(archive.highest_revision, 400);
+	write_file(ARCHIVE_REFUSED "7", "", 0);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_INVALID);
+}
+
+static void
+a_chosen_directory_stands_for_its_own_history(void **state)
+{
+	(void) state;
+	add_history(1, 0xa);
+	add_backup(5);
+	add_part(CLUSTER, 1, 20, 0);
+	write_file(ARCHIVE_REFUSED "7", "", 0);
+	add_history(2, 0xb);
+	add_backup(10);
+	add_part(CLUSTER, 1, 60, 0);
+	add_history(3, 0xa);
+	write_file(ARCHIVE_CHOSEN, "", 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "20");
+	/* Clients of the rival have seen its revisions [restore-8]. */
+	assert_int_equal(archive.highest_revision, 600);
+	add_part(CLUSTER, 21, 30, 0);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
+	add_backup(25);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "30");
+	assert_int_equal(backup_for((RestoreTarget){.revision = 150}), 5);
+}
+
+static void
+long_histories_are_listed_in_windows(void **state)
+{
+	(void) state;
+	add_backup(3);
+	for (uint64_t first = 1; first < 90; first += 3)
+		add_part(CLUSTER, first, first + 2 + first % 2, 0);
+	for (parts_max = 7; parts_max > 0; parts_max--)
+	{
+		assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "90");
+		assert_int_equal(archive.listed.part_count, parts_max);
+		assert_string_equal(end_for(52000), "50");
+		assert_string_equal(choose(86, newest), "90");
+	}
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -440,6 +590,11 @@ main(void)
 		TEST(clocks_may_differ_a_little),
 		TEST(a_jump_of_the_clock_ends_no_restore),
 		TEST(overlapping_parts_pass_a_time_once),
+		TEST(a_target_after_the_end_is_not_reached),
+		TEST(unreadable_files_matter_only_after_the_backup),
+		TEST(histories_are_not_passed_over_silently),
+		TEST(a_chosen_directory_stands_for_its_own_history),
+		TEST(long_histories_are_listed_in_windows),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,7 @@
  */
 #include "rusd.h"
 
-#include "backup/catalog/contents.h"
+#include "backup/catalog/catalog.h"
 #include "base/utils/log.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
@@ -68,6 +68,8 @@ archived_trim(ArchivedFiles *found)
 
 		if (!is_part || (first <= rank && rank < first + found->parts_max))
 			found->files[kept++] = found->files[i];
+		else
+			found->dropped_index = Max(found->dropped_index, found->files[i].last_index);
 		rank += is_part;
 	}
 	found->count = kept;
@@ -87,8 +89,11 @@ archived_add(void *files, const StorageEntry *entry)
 		(void) snprintf(found->refusal, sizeof(found->refusal), "%s", entry->name);
 		found->refused_ns = entry->stored_ns;
 	}
+	found->is_chosen |= strcmp(entry->name, ARCHIVE_CHOSEN) == 0;
 	if (!archived_parse(entry, &file))
 		return true;
+	if (!file.is_backup)
+		found->wal_end = Max(found->wal_end, file.last_index);
 	found->last_index = Max(found->last_index, file.last_index);
 	found->stored_ns = Max(found->stored_ns, file.stored_ns);
 	if (!file.is_backup && file.last_index < found->from_index)

@@ -42,6 +42,8 @@
 
 /* ==== restore and changes ==== */
 
+#define COPY_BYTES (UINT64_C(1) << 20)
+
 /*
  * The restore makes all files in a folder inside the folder "member", because that may be a mount
  * point.  Then it moves the finished files up.  RUSD_VERSION comes last, because no node starts
@@ -195,14 +197,35 @@ restore_end_process(const char *folder, int restored, bool good)
 		   rmdir(folder) == 0;
 }
 
+static Status
+copy_backup(FileOps *fs, int file, const BoltFile *source)
+{
+	BoltPager *pager = source->pager;
+	Status status = RUSD_OK;
+
+	for (uint64_t offset = 0; offset < source->mapping_bytes && status == RUSD_OK;
+		 offset += COPY_BYTES)
+	{
+		uint64_t bytes = Min(source->mapping_bytes - offset, COPY_BYTES);
+
+		if (pager != NULL)
+		{
+			pager->release(pager, offset);
+			status = pager->load(pager, offset, bytes);
+		}
+		if (status == RUSD_OK)
+			status = fs_status(fs->pwrite(fs, file, source->bytes.data + offset, bytes, offset));
+	}
+	return status;
+}
+
 /* A start hook may look for the file before the member has run.  The first start refreshes it. */
 static bool
 restore_snap_db(const char *member, const BoltFile *source)
 {
-	size_t bytes = source->bytes.length + (source->digest != NULL ? BOLT_DIGEST_BYTES : 0);
 	FileOps *fs = fs_os_open(member);
 	int file = fs == NULL ? -errno : fs->open(fs, SNAPDB_NEXT, O_RDWR | O_CREAT | O_TRUNC);
-	Status status = fs_status(file < 0 ? file : fs->pwrite(fs, file, source->bytes.data, bytes, 0));
+	Status status = file < 0 ? fs_status(file) : copy_backup(fs, file, source);
 
 	if (status == RUSD_OK)
 		status = snapdb_install(fs, file, 0);
@@ -322,46 +345,25 @@ open_database(const char *path, RestorePlan *plan)
 static bool
 open_source(const RestoreSource *source, RestorePlan *plan)
 {
-	static Archive archive;
-	const char *path = source->path;
-	uint64_t index;
-	uint64_t cluster_id;
-	uint64_t term;
-	Bytes value;
-	Status status;
+	Archive *archive = source->archive;
 
-	Check(source->etcd_wal == NULL || source->archive == NULL);
+	Check(source->etcd_wal == NULL || archive == NULL);
 	plan->log_path = null_if_empty(source->etcd_wal);
 	plan->segment_bytes = sizing_segment_bytes();
-	if (!open_database(path, plan))
+	if (archive == NULL)
+		return open_database(source->path, plan);
+	if (source->path != NULL && !open_database(source->path, plan))
 		return false;
-	if (null_if_empty(source->archive) == NULL)
-		return true;
-	plan->archive = &archive;
-	if (!restore_place(plan->file, &index, &cluster_id))
+	archive->file = source->path != NULL ? plan->file : NULL;
+	if (archive_open(archive) != RUSD_OK)
 	{
-		log_error("the archive cannot be used with this snapshot: snapshots from etcd or an older "
-				  "rusd do not record their Raft log position",
-				  LOG_TEXT("path", path));
+		log_error("the archive cannot be used", LOG_TEXT("error", archive->message));
 		return false;
 	}
-	if (cluster_id == 0)
-	{
-		log_error("the archive cannot be used with a backup that was salvaged with data loss",
-				  LOG_TEXT("path", path));
-		return false;
-	}
-	status = archive_open(&archive, source->archive, source->target);
-	if (status == RUSD_OK &&
-		bolt_find(plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_TERM, &value) ==
-			RUSD_OK &&
-		schema_take_number(value, &term) && term != 0)
-		status = archive_check_term(&archive, index, term);
-	if (status == RUSD_OK)
-		status = archive_check(&archive, index, cluster_id);
-	if (status != RUSD_OK)
-		log_error("the archive cannot be used", LOG_TEXT("error", archive.message));
-	return status == RUSD_OK;
+	plan->archive = archive;
+	plan->file = archive->file;
+	plan->check = source->check;
+	return true;
 }
 
 bool
@@ -369,8 +371,14 @@ restore_directory(const RestoreSource *source, uint64_t bump)
 {
 	BoltFile file;
 	RestorePlan plan = {.file = &file, .bump = bump};
+	char path[PATH_MAX + PART_NAME_BYTES];
 
-	return open_source(source, &plan) && restore(source->path, &plan);
+	if (!open_source(source, &plan))
+		return false;
+	if (source->path != NULL)
+		return restore(source->path, &plan);
+	(void) snprintf(path, sizeof(path), "%s/%s", plan.archive->location, plan.archive->backup.name);
+	return restore(path, &plan);
 }
 
 bool
@@ -379,11 +387,16 @@ restore_list_changes(const RestoreSource *source, const ChangeListing *listing)
 	char message[512];
 	BoltFile file;
 	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
+	Status status;
 
 	if (!open_source(source, &plan))
 		return false;
-	if (restore_print_changes(&plan, listing, stdout, message, sizeof(message)) == RUSD_OK &&
-		fflush(stdout) == 0 && !ferror(stdout))
+	/* Nothing is printed until the replay has ended. */
+	do
+		status = restore_print_changes(&plan, listing, stdout, message, sizeof(message));
+	while (status == RUSD_IO && listing->after == 0 && source->path == NULL &&
+		   archive_skip_unreadable(plan.archive));
+	if (status == RUSD_OK && fflush(stdout) == 0 && !ferror(stdout))
 		return true;
 	log_error("could not list key changes",
 			  LOG_TEXT("error", ferror(stdout) ? "could not write to standard output" : message));
@@ -401,7 +414,7 @@ restore_extract_source(const RestoreSource *source, KeyExtract *extract)
 	if (!open_source(source, &plan))
 		return false;
 	status = restore_extract(&plan, extract, message, sizeof(message));
-	bolt_close(&file);
+	bolt_close(plan.file);
 	if (status != RUSD_OK)
 		log_error("could not read the keys", LOG_TEXT("error", message));
 	return status == RUSD_OK;

@@ -5,11 +5,15 @@
  * Versions before the last finished compaction need no history, so they are sorted by key first.
  * That fills the leaves of the key index, and writes each of them once.
  *
+ * The sort file is not compressed.  For an archived backup it may take only a share of the free disk
+ * space, so several sorted batches can be necessary.
+ *
  * src/backend/backup/restore/keys.c
  */
 #include "rusd.h"
 
 #include "backup/restore/sort.h"
+#include "base/port/scratch.h"
 #include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "etcdformat/bolt/record.h"
@@ -19,12 +23,17 @@
 #define PROGRESS_VERSIONS 4096
 /* Values up to this size go through the sort, because reading them from the file would be random I/O. */
 #define SORTED_VALUE_BYTES_MAX 4096
+/* The rest of the free space is for the store, which grows while the batch is read. */
+#define BATCH_DIVISOR 3
+#define BATCH_BYTES_MIN (UINT64_C(1) << 20)
 
 typedef struct KeyImport
 {
 	Restore *restore;
-	Sort *sort;          /* NULL once the compacted versions are in the store */
-	uint64_t sorted;     /* versions so far, which ranks the newest of a key highest */
+	Sort *sort;      /* NULL once the compacted versions are in the store */
+	uint64_t sorted; /* versions so far, which ranks the newest of a key highest */
+	uint64_t batch_bytes_max;
+	bool has_stored_batch;
 	SchemaRevision last; /* of the previous version in the file */
 	Progress progress;
 	uint64_t versions;
@@ -37,9 +46,32 @@ keys_store(KeyImport *import, const ImportedVersion *version)
 	import->bytes += version->key.length + version->value.length;
 	if (++import->versions % PROGRESS_VERSIONS == 0)
 		progress_show(&import->progress, import->bytes);
-	if (import->sort != NULL && version->is_tombstone)
+	if (import->sort != NULL && !import->has_stored_batch && version->is_tombstone)
 		return RUSD_OK;
 	return store_import_version(import->restore->store, version);
+}
+
+/* A paged file does not keep the values. */
+static bool
+keys_sorts_value(const KeyImport *import, Bytes value)
+{
+	return value.length <= SORTED_VALUE_BYTES_MAX || import->restore->plan->file->pager != NULL;
+}
+
+static Status
+keys_begin_batch(KeyImport *import)
+{
+	const RestorePlan *plan = import->restore->plan;
+
+	import->batch_bytes_max =
+		plan->file->pager == NULL
+			? UINT64_MAX
+			: Max(scratch_free_bytes(plan->scratch) / BATCH_DIVISOR, BATCH_BYTES_MIN);
+	import->sort = sort_create(plan->scratch, SORT_RUN_BYTES);
+	/* restore_begin_memory() has warned if large data gets no temporary file. */
+	if (import->sort == NULL)
+		import->sort = sort_create(NULL, SORT_RUN_BYTES);
+	return import->sort != NULL ? RUSD_OK : RUSD_NO_MEMORY;
 }
 
 static Status
@@ -48,7 +80,7 @@ keys_sort(KeyImport *import, const ImportedVersion *version)
 	const Bytes parts[] = {{(const uint8_t *) version, sizeof(*version)}, version->value};
 
 	return sort_add(import->sort, &(TreeKey){.bytes = version->key}, import->sorted++, parts,
-					version->value.length <= SORTED_VALUE_BYTES_MAX ? 2 : 1);
+					keys_sorts_value(import, version->value) ? 2 : 1);
 }
 
 static Status
@@ -64,13 +96,25 @@ keys_store_sorted(KeyImport *import)
 		ImportedVersion version = *(const ImportedVersion *) item->value.data;
 
 		version.key = item->key.bytes;
-		if (version.value.length <= SORTED_VALUE_BYTES_MAX)
+		if (keys_sorts_value(import, version.value))
 			version.value.data = item->value.data + sizeof(version);
 		status = keys_store(import, &version);
 	}
 	sort_destroy(import->sort);
 	import->sort = NULL;
+	import->has_stored_batch = true;
 	return status;
+}
+
+static Status
+keys_add_compacted(KeyImport *import, const ImportedVersion *version)
+{
+	Status status = keys_sort(import, version);
+
+	if (status != RUSD_OK || sort_bytes(import->sort) < import->batch_bytes_max)
+		return status;
+	status = keys_store_sorted(import);
+	return status == RUSD_OK ? keys_begin_batch(import) : status;
 }
 
 static Status
@@ -108,7 +152,7 @@ keys_add(KeyImport *import, Bytes name, Bytes value)
 										   .lease = record.lease},
 								.value = record.value};
 	if (import->sort != NULL && version.main < store_compaction_finished(restore->store))
-		return keys_sort(import, &version);
+		return keys_add_compacted(import, &version);
 	status = keys_store_sorted(import);
 	return status == RUSD_OK ? keys_store(import, &version) : status;
 }
@@ -121,15 +165,16 @@ restore_keys(Restore *restore)
 						.progress = progress_begin("reading keys", plan->file->bytes.length)};
 	uint64_t lost = 0;
 	BoltCursor cursor;
-	Status status;
+	Status status = keys_begin_batch(&import);
 
-	import.sort = sort_create(plan->scratch, SORT_RUN_BYTES);
-	/* restore_begin_memory() has warned if large data gets no temporary file. */
-	if (import.sort == NULL && (import.sort = sort_create(NULL, SORT_RUN_BYTES)) == NULL)
-		return RUSD_NO_MEMORY;
+	if (status != RUSD_OK)
+		return status;
 	status = bolt_first_of(&cursor, plan->file, schema_bucket_names[SCHEMA_KEY]);
 	while (status == RUSD_OK && (status = keys_add(&import, cursor.key, cursor.value)) == RUSD_OK)
+	{
+		bolt_release_before(&cursor);
 		status = bolt_next(&cursor);
+	}
 	if (status == RUSD_END)
 		status = keys_store_sorted(&import);
 	sort_destroy(import.sort);

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "api/services/logged.h"
+#include "base/port/clock.h"
 #include "base/utils/log.h"
 #include "etcdformat/bolt/schema.h"
 #include "restore_int.h"
@@ -198,6 +199,7 @@ restore_open_log(Restore *restore)
  * latest entries.  This is the number of these entries.
  */
 #define REVISIONS_KEPT 65536
+#define REPORT_INTERVAL_NS UINT64_C(5000000000)
 
 typedef struct Replay
 {
@@ -208,9 +210,7 @@ typedef struct Replay
 	/* A ring: the members that were removed last. */
 	uint64_t removed[CONFIG_MEMBERS_MAX];
 	uint64_t removed_count;
-	int64_t target_revision; /* 0: none */
-	uint64_t reached_ms;     /* the time in the last point that was applied, or 0 */
-	bool is_done;            /* the target is reached */
+	uint64_t reported_ns;
 } Replay;
 
 /*
@@ -328,10 +328,8 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 		return restore_fail(restore, status, "could not apply WAL entry %" PRIx64 ": %s",
 							record->index, status_text(status));
 	replay->revisions[record->index % REVISIONS_KEPT] = revision;
-	replay->is_done = replay->target_revision == revision;
 	if (kind != ENTRY_POINT)
 		return RUSD_OK;
-	replay->reached_ms = point->wall_ms;
 	status = restore_replay_check_point(replay, point);
 	return status == RUSD_OK ? record_time(restore, point->wall_ms) : status;
 }
@@ -366,105 +364,102 @@ apply_feed(Replay *replay, RestoreFeed *feed)
 }
 
 static Status
-apply_all(Replay *replay)
+apply_archived(void *arg, const WalRecordHeader *record)
 {
+	Replay *replay = arg;
 	const Restore *restore = replay->restore;
 	Archive *archive = restore->plan->archive;
-	Status status = RUSD_OK;
+	Status status = restore_replay_apply(replay, record);
 
-	for (uint32_t i = 0; i < archive->part_count && status == RUSD_OK && !replay->is_done; i++)
+	archive->revision = store_root(restore->store)->revision;
+	if (status != RUSD_OK || (record->kind != ENTRY_POINT && record->kind != ENTRY_COMPACT))
+		return status;
+	if (clock_os.monotonic_ns(&clock_os) - replay->reported_ns >= REPORT_INTERVAL_NS)
 	{
-		PartFile file;
-
-		status = archive_map(archive, &archive->parts[i], &file);
-		if (status != RUSD_OK)
-			return restore_fail(restore, status, "%s", archive->message);
-		for (const WalRecordHeader *record = part_first(file.header);
-			 record != NULL && status == RUSD_OK && !replay->is_done;
-			 record = part_next(file.header, record))
-		{
-			if (record->index <= restore->index)
-				continue;
-			replay->is_done = record->index > restore->plan->archive->stop_index;
-			if (!replay->is_done)
-				status = restore_replay_apply(replay, record);
-		}
-		archive_unmap(&file);
-		if (status == RUSD_OK && !restore->keeps_history)
-			status = remove_compacted(restore->store);
-		/* An archive can have thousands of small parts. */
-		if ((i + 1) % 64 == 0 || i + 1 == archive->part_count || replay->is_done)
-			log_info("replaying the archived WAL", LOG_UNSIGNED("parts", i + 1),
-					 LOG_UNSIGNED("of", archive->part_count),
-					 LOG_INTEGER("revision", store_root(restore->store)->revision));
+		replay->reported_ns = clock_os.monotonic_ns(&clock_os);
+		log_info("replaying the archived WAL",
+				 LOG_UNSIGNED("entries", record->index - archive->index),
+				 LOG_UNSIGNED("of", archive->listed.wal_end - archive->index),
+				 LOG_INTEGER("revision", archive->revision));
 	}
-	return status;
+	return restore->keeps_history ? RUSD_OK : remove_compacted(restore->store);
 }
 
 /* Says how far the restore has come, and warns of every sign of later writes [restore-7]. */
 static void
-report_reached(const Replay *replay)
+report_reached(const Archive *archive)
 {
-	const Restore *restore = replay->restore;
-	const Archive *archive = restore->plan->archive;
-	int64_t revision = store_root(restore->store)->revision;
-	uint64_t newest = archive->backup_count == 0 ? 0 : archive->backups[archive->backup_count - 1];
-	char name[PART_NAME_BYTES];
+	const ArchivedFiles *listed = &archive->listed;
+	int64_t revision = archive->revision;
 
-	if (replay->reached_ms != 0)
+	if (archive->reached_ms != 0)
 		log_info("replayed the archive", LOG_INTEGER("revision", revision),
-				 LOG_WALL("time-reached", replay->reached_ms * 1000000));
+				 LOG_WALL("time-reached", archive->reached_ms * 1000000));
 	else
 		log_info("replayed the archive", LOG_INTEGER("revision", revision),
 				 LOG_TEXT("time-reached", "that of the backup"));
 	if (archive->fork_index != 0)
 		log_warn("the archive holds two histories: check that the backup is from the right one",
 				 LOG_ID("diverging-part", archive->fork_index));
-	if (replay->is_done)
-		return;
-	if (archive->refused_cluster != 0)
+	if (*listed->refusal != '\0' && !archive_has_target(archive))
 		log_warn(
 			"this may not be the latest state: a restored, forced or copied cluster was refused "
 			"by this archive, so its later writes are missing",
-			LOG_ID("cluster-id", archive->refused_cluster),
-			LOG_WALL("last-refused", archive->refused_ns));
-	backup_name(name, newest);
-	if (newest > restore->index && archive->target.wall_ms == 0)
-		log_warn("this may not be the latest state: the archive has a later backup than its WAL "
-				 "reaches",
-				 LOG_TEXT("file", name));
+			LOG_ID("cluster-id", strtoull(listed->refusal + strlen(ARCHIVE_REFUSED), NULL, 16)),
+			LOG_WALL("last-refused", listed->refused_ns));
 }
 
-/*
- * It is an error if the replay has not reached the revision that the user wants.  If it has not
- * reached the time that the user wants, a restore only warns.
- */
+/* [restore-11] */
 static Status
-restore_replay_check_target(const Replay *replay)
+report_early_end(const Restore *restore)
+{
+	const Archive *archive = restore->plan->archive;
+	char text[UNITS_TEXT_SIZE], what[100] = "the archive ends before the target time, at revision";
+	const char *advice = "drop the target to restore everything, or use that revision";
+
+	if (archive->target.revision != 0)
+		(void) snprintf(what, sizeof(what),
+						"revision %" PRId64 " cannot be restored: the archive ends at",
+						archive->target.revision);
+	if (archive->is_older_history ||
+		archive->listed.last_index > Max(archive->listed.wal_end, archive->index))
+		advice = "it resumes only with a later backup: use that revision, or drop the target to "
+				 "restore the latest state";
+	return restore_fail(restore, RUSD_NOT_FOUND, "%s %" PRId64 " (%s): %s", what, archive->revision,
+						archive->reached_ms != 0 ? restore_time_text(text, archive->reached_ms)
+												 : "the last backup",
+						advice);
+}
+
+static Status
+apply_archive(Replay *replay)
 {
 	const Restore *restore = replay->restore;
-	const RestoreTarget *target = &restore->plan->archive->target;
-	int64_t revision = store_root(restore->store)->revision;
-	char reached[UNITS_TEXT_SIZE];
+	const RestoreCheck *check = restore->plan->check;
+	Archive *archive = restore->plan->archive;
+	Status status;
 
-	if (target->revision != 0 && revision != target->revision)
-		return restore_fail(
-			restore, RUSD_NOT_FOUND, "revision %" PRId64 " cannot be restored: %s %" PRId64,
-			target->revision,
-			revision < target->revision ? "the archive ends at" : "the backup is already at",
-			revision);
-	if (restore->plan->archive->ends_early && restore->needs_target_time)
+	archive->revision = store_root(restore->store)->revision;
+	if (archive->target.revision != 0 && archive->revision > archive->target.revision)
 		return restore_fail(restore, RUSD_NOT_FOUND,
-							"the archive ends before the target time, at revision %" PRId64
-							" (%s): wait for the next WAL part, or use --to-revision",
-							revision,
-							replay->reached_ms != 0 ? restore_time_text(reached, replay->reached_ms)
-													: "the last backup");
-	if (restore->plan->archive->ends_early)
-		log_warn("the archive ends before the target time: restoring all of it",
-				 LOG_INTEGER("revision", revision));
+							"revision %" PRId64
+							" cannot be restored: the backup is already at %" PRId64,
+							archive->target.revision, archive->revision);
+	do
+		status = archive_replay(archive, apply_archived, replay);
+	while (status == RUSD_OK && check != NULL && check->awaits(archive) &&
+		   (status = archive_list(archive)) == RUSD_OK);
+	if (status == RUSD_END)
+		return report_early_end(restore);
+	if (status != RUSD_OK)
+		return *archive->message != '\0' ? restore_fail(restore, status, "%s", archive->message)
+										 : status;
+	if (archive->target.revision != 0 && archive->revision != archive->target.revision)
+		return restore_fail(restore, RUSD_NOT_FOUND,
+							"revision %" PRId64 " cannot be restored: the WAL skips to %" PRId64,
+							archive->target.revision, archive->revision);
 	if (!restore->keeps_history)
-		report_reached(replay);
+		report_reached(archive);
 	return RUSD_OK;
 }
 
@@ -513,14 +508,11 @@ restore_replay(Restore *restore)
 	replay->restore = restore;
 	replay->first_index = restore->index;
 	replay->revisions[restore->index % REVISIONS_KEPT] = store_root(restore->store)->revision;
-	replay->target_revision = feed == NULL ? restore->plan->archive->target.revision : 0;
-	replay->is_done = replay->target_revision == store_root(restore->store)->revision;
+	replay->reported_ns = clock_os.monotonic_ns(&clock_os);
 	/* A backup does not record when its changes were made. */
 	status = record_time(restore, 0);
 	if (status == RUSD_OK)
-		status = feed != NULL ? apply_feed(replay, feed) : apply_all(replay);
-	if (status == RUSD_OK && feed == NULL)
-		status = restore_replay_check_target(replay);
+		status = feed != NULL ? apply_feed(replay, feed) : apply_archive(replay);
 	free(replay);
 	return status;
 }

@@ -1,8 +1,6 @@
-SERVER_OBJS += src/backend/backup/restore/archive.o
 SERVER_OBJS += src/backend/backup/restore/backup.o
 SERVER_OBJS += src/backend/backup/restore/commands.o
 SERVER_OBJS += src/backend/backup/restore/restore.o
-SERVER_OBJS += src/backend/backup/restore/fetch.o
 SERVER_OBJS += src/backend/backup/restore/recover.o
 SERVER_OBJS += src/backend/backup/restore/log.o
 SERVER_OBJS += src/backend/backup/restore/role.o

@@ -18,7 +18,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "backup/restore/fetch.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/restore.h"
 #include "base/ipc/process.h"
@@ -31,7 +30,6 @@
 #include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/sizing.h"
-#include "etcdformat/bolt/schema.h"
 #include "etcdformat/ids/ids.h"
 #include "storage/pagecache/checkpoint.h"
 
@@ -140,7 +138,7 @@ recover_choose_target(Recovery *recovery, const Catalog *catalog)
 static void
 recover_warn(const char *text)
 {
-	log_warn("found a fault in the archive", LOG_TEXT("error", text));
+	log_warn("the archive needs attention", LOG_TEXT("error", text));
 }
 
 /* As in a bootstrap, the seed starts alone and adds the declared members.  Its IDs are random. */
@@ -166,28 +164,6 @@ recover_found(Recovery *recovery, RestorePlan *plan, InitialEntry entries[2])
 }
 
 static bool
-recover_check_parts(Recovery *recovery, const Fetch *fetch, const RestorePlan *plan)
-{
-	uint64_t index, cluster_id, term;
-	Bytes value;
-	Status status;
-
-	if (bolt_open(plan->file, fetch->backup) != RUSD_OK ||
-		!restore_place(plan->file, &index, &cluster_id))
-		return recover_fail(recovery, "%s: could not read the backup", fetch->history);
-	status = archive_open(plan->archive, fetch->directory, fetch->target);
-	if (status == RUSD_OK &&
-		bolt_find(plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_TERM, &value) ==
-			RUSD_OK &&
-		schema_take_number(value, &term) && term != 0)
-		status = archive_check_term(plan->archive, index, term);
-	if (status == RUSD_OK)
-		status = archive_check(plan->archive, index, cluster_id);
-	return status == RUSD_OK ||
-		   recover_fail(recovery, "%s: %s", fetch->history, plan->archive->message);
-}
-
-static bool
 recover_write_member(Recovery *recovery, const RestorePlan *plan)
 {
 	FileOps *fs = fs_os_open(plan->scratch);
@@ -209,15 +185,12 @@ recover_build(Recovery *recovery, const Catalog *catalog)
 {
 	char download[PATH_MAX], member[PATH_MAX];
 	InitialEntry entries[2];
-	Archive archive;
-	BoltFile file;
-	Fetch fetch = {.catalog = catalog,
-				   .directory = recover_path(RECOVER_DOWNLOAD, download),
-				   .target = recover_choose_target(recovery, catalog),
-				   .purpose = FETCH_UNATTENDED,
-				   .warn = recover_warn};
-	RestorePlan plan = {.file = &file,
-						.archive = &archive,
+	Archive archive = {.catalog = catalog,
+					   .scratch = recover_path(RECOVER_DOWNLOAD, download),
+					   .target = recover_choose_target(recovery, catalog),
+					   .purpose = PURPOSE_UNATTENDED,
+					   .warn = recover_warn};
+	RestorePlan plan = {.archive = &archive,
 						.segment_bytes = sizing_segment_bytes(),
 						.bump = RECOVER_BUMP,
 						.scratch = recover_path(RECOVER_MEMBER, member)};
@@ -230,14 +203,14 @@ recover_build(Recovery *recovery, const Catalog *catalog)
 	if (!staging_remove(my_folder, DATADIR_RECOVERING) || !directory_make(download) ||
 		!directory_make(member))
 		return recover_fail(recovery, "could not create %s", member);
-	if (!fetch_archive(&fetch))
-		return recover_fail(recovery, "%s", fetch.message);
-	log_info("downloaded the archive", LOG_TEXT("directory", fetch.history),
-			 LOG_TEXT("backup", strrchr(fetch.backup, '/') + 1));
+	if (archive_open(&archive) != RUSD_OK)
+		return recover_fail(recovery, "%s", archive.message);
+	log_info("verified the backup", LOG_TEXT("directory", archive.history),
+			 LOG_TEXT("backup", archive.backup.name));
+	plan.file = archive.file;
 	/* [restore-8] */
-	plan.bump_from = Max(fetch.highest_revision, earlier.revision);
-	return recover_check_parts(recovery, &fetch, &plan) &&
-		   recover_found(recovery, &plan, entries) && recover_write_member(recovery, &plan);
+	plan.bump_from = Max(archive.highest_revision, earlier.revision);
+	return recover_found(recovery, &plan, entries) && recover_write_member(recovery, &plan);
 }
 
 static bool

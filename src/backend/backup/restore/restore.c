@@ -15,6 +15,7 @@
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
 #include "base/port/crc32c.h"
+#include "base/port/scratch.h"
 #include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "bootstrap/startup/rlimits.h"
@@ -52,6 +53,8 @@
 #define FRAMES_KEPT_MOST (UINT64_C(1) << 27)
 /* The entries of a feed are not counted, and may write more than their own length. */
 #define FEED_SPARE_BYTES (UINT64_C(256) << 20)
+/* 64 GiB of address space, which allows transactions of over 100,000 operations. */
+#define ARCHIVE_SPARE_FRAMES (UINT64_C(1) << 23)
 
 /* If the file is damaged, this does not matter here: reading the keys will fail. */
 static uint64_t
@@ -86,12 +89,10 @@ frames_for_kept(const Restore *restore, uint64_t puts, uint64_t longest_entry_by
 static uint64_t
 frames_for(const Restore *restore)
 {
-	static const Archive none;
-	const Archive *archive = restore->plan->archive != NULL ? restore->plan->archive : &none;
-	uint64_t bytes = restore->plan->file->bytes.length + archive->bytes;
+	uint64_t bytes = restore->plan->file->bytes.length;
 	uint64_t operations = 0;
-	uint64_t most = archive->txn_operations_max;
-	uint64_t longest = archive->longest_entry_bytes;
+	uint64_t most = 0;
+	uint64_t longest = 0;
 	const RestoreFeed *feed = restore->plan->feed;
 
 	if (feed != NULL)
@@ -111,8 +112,27 @@ frames_for(const Restore *restore)
 	}
 	/* Each operation in a log of etcd is taken for a put that keeps the value. */
 	return bytes / PAGE_BYTES * GROWTH + operations * FRAMES_AN_OPERATION +
-		   most * FRAMES_FREE_AN_OPERATION +
-		   frames_for_kept(restore, archive->values_kept + operations, longest) + FRAMES_LEAST;
+		   most * FRAMES_FREE_AN_OPERATION + frames_for_kept(restore, operations, longest) +
+		   FRAMES_LEAST;
+}
+
+/*
+ * The archived entries are not known in advance, so this reserves address space for all that the disk
+ * can hold.  A machine with less of it gets fewer frames.
+ */
+static Status
+create_archive_memory(const RestorePlan *plan, ShmLayout *layout, Shm **shm)
+{
+	Status status;
+
+	layout->frame_count = Min(layout->frame_count + ARCHIVE_SPARE_FRAMES +
+								  scratch_free_bytes(plan->scratch) / PAGE_BYTES,
+							  FRAMES_KEPT_MOST);
+	layout->frame_count = rlimits_frames(layout, FRAMES_LEAST);
+	while ((status = shm_create(layout, false, shm)) != RUSD_OK &&
+		   layout->frame_count / 4 >= FRAMES_LEAST)
+		layout->frame_count /= 4;
+	return status;
 }
 
 /* Creates the frames for all data.  restore_finish() frees them. */
@@ -123,13 +143,16 @@ restore_begin_memory(Restore *restore, Shm **shm)
 	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
 						.wal_buffer_bytes = plan->segment_bytes,
 						.wal_segment_bytes = plan->segment_bytes};
-	uint64_t input = plan->file->bytes.length + (plan->archive != NULL ? plan->archive->bytes : 0);
+	bool may_be_large = plan->file->bytes.length > SPILL_AFTER_BYTES || plan->archive != NULL;
 	Status status;
 
 	if (plan->scratch != NULL && plan->feed == NULL)
-		spill_begin((Bytes){plan->file->mapping, plan->file->mapping_bytes});
+		spill_begin(plan->file->pager != NULL
+						? (Bytes){0}
+						: (Bytes){plan->file->mapping, plan->file->mapping_bytes});
 	layout.frame_count = frames_for(restore);
-	status = shm_create(&layout, false, shm);
+	status = plan->archive != NULL ? create_archive_memory(plan, &layout, shm)
+								   : shm_create(&layout, false, shm);
 	if (status != RUSD_OK)
 	{
 		rlimits_explain(&layout);
@@ -137,7 +160,7 @@ restore_begin_memory(Restore *restore, Shm **shm)
 	}
 	restore->shm = *shm;
 	slot_occupy(*shm, PROC_APPLIER);
-	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && input > SPILL_AFTER_BYTES)
+	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && may_be_large)
 		log_warn("could not map a temporary file: all data must fit into memory",
 				 LOG_TEXT("path", plan->scratch), LOG_ERRNO(errno));
 	return RUSD_OK;
@@ -231,6 +254,10 @@ restore_set_level(Restore *restore)
 static Status
 restore_finish(Restore *restore, Status status)
 {
+	const Archive *archive = restore->plan->archive;
+
+	if (archive != NULL && archive->backup.status != RUSD_OK)
+		status = restore_fail(restore, archive->backup.status, "%s", archive->message);
 	if (restore->plan->feed == NULL)
 		spill_end();
 	else
@@ -669,6 +696,40 @@ restore_pack(Store *store)
 	return status;
 }
 
+/* HashKV depends on the last compaction, so the store first catches up with the cluster's. */
+static Status
+restore_compare(Restore *restore)
+{
+	const RestorePlan *plan = restore->plan;
+	RestoredHash live, own;
+	Snapshot snapshot;
+	Status status = RUSD_OK;
+
+	if (!plan->check->hash(plan->archive, &live))
+		return RUSD_OK;
+	if (live.compact_revision > store_root(restore->store)->compacted)
+		status = store_import_compaction(restore->store, live.compact_revision);
+	while (status == RUSD_OK && store_hurry_compaction(restore->store))
+		status = store_background(restore->store, 0);
+	store_import_snapshot(restore->store, &snapshot);
+	if (status == RUSD_OK)
+		status = restore_hash_snapshot(&snapshot, 0, &own);
+	if (status != RUSD_OK)
+		return status;
+	if (own.compact_revision != live.compact_revision)
+		log_warn(
+			"the restored keys are not compared with the cluster: its hash precedes a compaction");
+	else if (own.hash != live.hash)
+		return restore_fail(restore, RUSD_DAMAGED,
+							"the restored keys differ from the cluster's at revision %" PRId64
+							": hash %" PRIu32 " instead of %" PRIu32,
+							live.revision, own.hash, live.hash);
+	else
+		log_info("the restored keys match the cluster", LOG_INTEGER("revision", live.revision),
+				 LOG_UNSIGNED("hash", own.hash));
+	return RUSD_OK;
+}
+
 /* Puts members and content into a new store in this shared memory, and publishes it. */
 static Status
 restore_fill(Restore *restore, Shm *shm)
@@ -681,6 +742,8 @@ restore_fill(Restore *restore, Shm *shm)
 		status = restore_set_level(restore);
 	if (status == RUSD_OK)
 		status = restore_content(restore);
+	if (status == RUSD_OK && restore->plan->check != NULL)
+		status = restore_compare(restore);
 	if (status == RUSD_OK && !restore->keeps_history)
 		status = restore_pack(restore->store);
 	if (status == RUSD_OK)
@@ -857,8 +920,7 @@ extract_range(const Restore *restore, const Snapshot *snapshot, const KeyExtract
 Status
 restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message, size_t message_size)
 {
-	Restore restore = {
-		.plan = plan, .needs_target_time = true, .message = message, .message_size = message_size};
+	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
 	Snapshot snapshot;
 	Status status = restore_for_reading(&restore, &snapshot);
 

@@ -30,7 +30,6 @@ typedef struct Restore
 	uint64_t index;                  /* index of the last entry that was applied */
 	/* Old versions are kept, even if an entry of the log compacts them. */
 	bool keeps_history;
-	bool needs_target_time; /* the archive must not end before it */
 	bool keeps_times;
 	RevisionTime *times; /* ascending; restore_finish() frees them */
 	size_t time_count;

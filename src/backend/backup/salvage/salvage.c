@@ -12,7 +12,6 @@
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/progress.h"
-#include "etcdformat/bolt/digest.h"
 #include "salvage_int.h"
 #include "storage/store/system.h"
 
@@ -31,7 +30,7 @@
 typedef struct Base
 {
 	uint64_t index;
-	bool is_backup;
+	const ArchivedFile *backup;
 	Checkpoint *checkpoint;
 	bool is_unusable;
 	uint64_t rank; /* of an incomplete checkpoint; see Merge */
@@ -46,14 +45,13 @@ typedef struct Salvage
 	Checkpoint *sources[2 * DIRECTORIES_MAX];
 	uint32_t source_count;
 	uint64_t cluster_id;
-	Archive archive;
-	uint32_t parts_unread; /* the oldest parts of the archive */
+	Archive *archive;     /* or NULL */
+	uint64_t parts_begin; /* the parts that end at or after this index have been read; 0: none */
 	Journal journal;
 	Base *bases;
 	size_t base_count;
 	Base *last_resort; /* a checkpoint whose keys are all lost */
 	/* The current attempt. */
-	Bytes backup; /* its mapping, if the base is one */
 	Merge merge;
 	uint64_t last_index;
 	bool is_lossy;
@@ -118,53 +116,69 @@ add_directory(Salvage *salvage, Directory *directory)
 	return RUSD_OK;
 }
 
+static Status
+read_part(Salvage *salvage, PartCursor *cursor)
+{
+	const Archive *archive = salvage->archive;
+	PartHeader *part;
+	Status status = part_cursor_read(cursor, true, &part);
+
+	if (status != RUSD_OK)
+	{
+		report_finding((Finding){.kind = status == RUSD_DAMAGED ? FINDING_CORRUPT : FINDING_NOTE,
+								 .scope = SCOPE_ENTRIES,
+								 .first = cursor->part->first_index,
+								 .last = cursor->part->last_index},
+					   "%s", archive->message);
+		return RUSD_OK;
+	}
+	status =
+		part->cluster_id == salvage->cluster_id
+			? journal_add_part(&salvage->journal, part)
+			: report_error(archive->location,
+						   "the archive belongs to cluster %" PRIx64 ", but the data to %" PRIx64,
+						   part->cluster_id, salvage->cluster_id);
+	free(part);
+	return status;
+}
+
 /* Reads the parts with entries from `index` on that have not been read yet. */
 static Status
 read_parts_from(Salvage *salvage, uint64_t index)
 {
-	Archive *archive = &salvage->archive;
-	uint32_t first = 0;
-	Status status = RUSD_OK;
+	PartCursor cursor = {.archive = salvage->archive, .end_index = salvage->parts_begin};
+	Status status = RUSD_OK, listing = RUSD_OK;
 
+	if (salvage->archive == NULL)
+		return RUSD_OK;
 	/* The newest part is always read, because it shows whose archive this is. */
-	while (first + 1 < archive->part_count && archive->parts[first].last_index < index)
-		first++;
-	for (uint32_t i = first; i < salvage->parts_unread && status == RUSD_OK; i++)
-	{
-		const ArchivePart *part = &archive->parts[i];
-		PartFile file;
-
-		if (archive_map(archive, part, &file) != RUSD_OK)
-		{
-			report_finding((Finding){.kind = FINDING_CORRUPT,
-									 .scope = SCOPE_ENTRIES,
-									 .first = part->first_index,
-									 .last = part->last_index},
-						   "%s", archive->message);
-			continue;
-		}
-		status = file.header->cluster_id == salvage->cluster_id
-					 ? journal_add_part(&salvage->journal, file.header)
-					 : report_error(archive->directory,
-									"the archive belongs to cluster %" PRIx64
-									", but the data to %" PRIx64,
-									file.header->cluster_id, salvage->cluster_id);
-		archive_unmap(&file);
-	}
-	salvage->parts_unread = Min(first, salvage->parts_unread);
-	return status;
+	cursor.from_index = Max(Min(index, salvage->archive->listed.wal_end), 1);
+	if (cursor.end_index != 0 && cursor.from_index >= cursor.end_index)
+		return RUSD_OK;
+	salvage->parts_begin = cursor.from_index;
+	while (status == RUSD_OK && (listing = part_cursor_next(&cursor)) == RUSD_OK)
+		status = read_part(salvage, &cursor);
+	part_cursor_close(&cursor);
+	return listing == RUSD_IO ? report_error(NULL, "%s", salvage->archive->message) : status;
 }
 
 static Status
-open_archive(Salvage *salvage, const char *path)
+open_archive(Salvage *salvage)
 {
-	Archive *archive = &salvage->archive;
+	Archive *archive = salvage->archive = salvage->plan->archive;
+	uint64_t history_id = 0;
+	RootHistory lineage;
 
-	if (archive_open(archive, path, (RestoreTarget){0}) != RUSD_OK)
+	for (uint32_t i = 0; i < salvage->source_count && history_id == 0; i++)
+		if (read_lineage(salvage->sources[i], &lineage))
+			history_id = lineage.id;
+	if (archive_open_history(archive, history_id) != RUSD_OK)
 		return report_error(NULL, "%s", archive->message);
-	if (archive->part_count == 0 && archive->backup_count == 0)
-		return report_error(path, "the directory has no backup and no WAL part");
-	salvage->parts_unread = archive->part_count;
+	if (archive->listed.count == 0)
+		return report_error(archive->location, "the directory has no backup and no WAL part");
+	if (archive->is_older_history)
+		report_finding((Finding){.kind = FINDING_NOTE, .file = archive->location},
+					   "the data belongs to this older history: later histories are left out");
 	return RUSD_OK;
 }
 
@@ -174,7 +188,7 @@ open_sources(Salvage *salvage)
 	const SalvagePlan *plan = salvage->plan;
 	uint32_t count = plan->count;
 	uint64_t oldest = UINT64_MAX;
-	Status status = *plan->archive != '\0' ? open_archive(salvage, plan->archive) : RUSD_OK;
+	Status status = RUSD_OK;
 
 	if (count > DIRECTORIES_MAX)
 		return report_error(NULL, "at most %d data directories can be combined", DIRECTORIES_MAX);
@@ -195,6 +209,8 @@ open_sources(Salvage *salvage)
 	}
 	for (uint32_t i = 0; i < salvage->source_count; i++)
 		oldest = Min(oldest, salvage->sources[i]->control.root.applied_index);
+	if (status == RUSD_OK && plan->archive != NULL)
+		status = open_archive(salvage);
 	if (status == RUSD_OK)
 		status = read_parts_from(salvage, oldest);
 	return status == RUSD_OK ? journal_decide(&salvage->journal) : status;
@@ -279,42 +295,27 @@ next_entry(RestoreFeed *feed, const Store *store, const WalRecordHeader **result
 	return RUSD_OK;
 }
 
-static bool
-digest_matches(const BoltFile *file)
-{
-	uint8_t found[BOLT_DIGEST_BYTES];
-	Digest *digest = file->digest != NULL ? digest_begin() : NULL;
-
-	if (digest == NULL)
-		return false;
-	digest_add(digest, file->bytes.data, file->bytes.length);
-	digest_end(digest, found);
-	return memcmp(found, file->digest, sizeof(found)) == 0;
-}
-
-/* Returns RUSD_NOT_FOUND if the backup is corrupt.  The caller closes the file. */
+/* Returns RUSD_NOT_FOUND if the backup is corrupt or unreadable. */
 static Status
-open_backup(Salvage *salvage, Base *base, BoltFile *file)
+open_backup(Salvage *salvage, Base *base)
 {
-	char name[PART_NAME_BYTES];
-	char path[PATH_MAX];
+	Archive *archive = salvage->archive;
+	char path[PATH_MAX + PART_NAME_BYTES];
 	uint64_t index = 0;
 	uint64_t cluster_id = 0;
-	Status status;
+	Status status = archive_open_backup(archive, base->backup);
 
-	backup_name(name, base->index);
-	(void) snprintf(path, sizeof(path), "%s/%s", salvage->archive.directory, name);
-	status = bolt_map(file, path);
-	if (status == RUSD_OK)
+	(void) snprintf(path, sizeof(path), "%s/%s", archive->location, archive->backup.name);
+	if (status == RUSD_OK &&
+		(!restore_place(&archive->backup.bolt, &index, &cluster_id) || index != base->index))
+		status = archive->backup.status != RUSD_OK ? archive->backup.status : RUSD_DAMAGED;
+	if (status != RUSD_OK)
 	{
-		salvage->backup = (Bytes){file->mapping, file->mapping_bytes};
-		spill_watch_file(&salvage->backup);
-	}
-	if (status != RUSD_OK || !digest_matches(file) || bolt_examine(file) != RUSD_OK ||
-		!restore_place(file, &index, &cluster_id) || index != base->index)
-	{
-		report_finding((Finding){.kind = FINDING_CORRUPT, .file = path}, "%s",
-					   file->message[0] != '\0' ? file->message : "the backup is corrupt");
+		if (status == RUSD_DAMAGED)
+			report_finding((Finding){.kind = FINDING_CORRUPT, .file = path},
+						   "the backup is corrupt");
+		else
+			report_finding((Finding){.kind = FINDING_NOTE}, "%s", archive->message);
 		base->is_unusable = true;
 		return RUSD_NOT_FOUND;
 	}
@@ -348,7 +349,7 @@ prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
 							 .scratch = salvage->plan->scratch,
 							 .accepts_loss = accepts_gaps};
 	salvage->feed =
-		(RestoreFeed){.fill = base->is_backup ? NULL : fill_from_checkpoints,
+		(RestoreFeed){.fill = base->backup != NULL ? NULL : fill_from_checkpoints,
 					  .root = {.revision = root->revision,
 							   .compacted = root->compacted,
 							   .compaction_done = root->compacted,
@@ -365,12 +366,12 @@ prepare_attempt(Salvage *salvage, const Base *base, bool accepts_gaps)
 static Status
 attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 {
-	BoltFile file = {0};
-	RestorePlan plan = {.file = &file,
+	BoltFile none = {0};
+	RestorePlan plan = {.file = base->backup != NULL ? &salvage->archive->backup.bolt : &none,
 						.feed = &salvage->feed,
 						.scratch = salvage->plan->scratch,
 						.segment_bytes = 1 << 20};
-	Status status = base->is_backup ? open_backup(salvage, base, &file) : RUSD_OK;
+	Status status = base->backup != NULL ? open_backup(salvage, base) : RUSD_OK;
 
 	prepare_attempt(salvage, base, accepts_gaps);
 	/* [salvage-6] Clients may have seen the revision of any checkpoint. */
@@ -381,9 +382,8 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 		status = restore_backup(
 			&plan, !salvage->is_lossy || salvage->plan->accepts_loss ? salvage->plan->output : NULL,
 			&salvage->revision, salvage->message, sizeof(salvage->message));
-	spill_forget_file(&salvage->backup);
-	if (file.mapping != NULL)
-		bolt_close(&file);
+	if (base->backup != NULL && !base->is_unusable && salvage->archive->backup.status != RUSD_OK)
+		return report_error(NULL, "%s", salvage->archive->message);
 	base->rank = salvage->merge.rank;
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		return status;
@@ -410,23 +410,33 @@ add_base(Salvage *salvage, Base base)
 }
 
 static void
-list_bases(Salvage *salvage)
+list_backups(Salvage *salvage, const ArchivedFiles *listed)
 {
-	const Archive *archive = &salvage->archive;
 	Journal *journal = &salvage->journal;
 
-	/* A backup beyond all known entries shows that no source has the end of the Raft log. */
-	if (archive->backup_count > 0 &&
-		archive->backups[archive->backup_count - 1] > journal->acknowledged)
+	/* A file beyond all known entries shows that no source has the end of the Raft log. */
+	if (listed->last_index > journal->acknowledged)
 	{
-		journal->acknowledged = archive->backups[archive->backup_count - 1];
+		journal->acknowledged = listed->last_index;
 		journal->may_continue = true;
 	}
-	if (archive->backup_count > 0)
-		journal->committed = Max(journal->committed, archive->backups[archive->backup_count - 1]);
+	for (uint32_t i = listed->count; i-- > 0;)
+	{
+		const ArchivedFile *file = &listed->files[i];
+
+		if (!file->is_backup)
+			continue;
+		journal->committed = Max(journal->committed, file->last_index);
+		add_base(salvage, (Base){.index = file->last_index, .backup = file});
+	}
+}
+
+static void
+list_bases(Salvage *salvage)
+{
+	if (salvage->archive != NULL)
+		list_backups(salvage, &salvage->archive->listed);
 	qsort(salvage->sources, salvage->source_count, sizeof(Checkpoint *), compare_newest_first);
-	for (uint32_t i = salvage->archive.backup_count; i-- > 0;)
-		add_base(salvage, (Base){.index = salvage->archive.backups[i], .is_backup = true});
 	for (uint32_t i = 0; i < salvage->source_count; i++)
 		add_base(salvage, (Base){.index = salvage->sources[i]->control.root.applied_index,
 								 .checkpoint = salvage->sources[i]});
@@ -454,11 +464,11 @@ try_bases(Salvage *salvage, uint64_t goal, Base **used, uint64_t *next)
 	*next = 0;
 	for (Base *base = salvage->bases; base < salvage->bases + salvage->base_count; base++)
 	{
-		uint32_t unread = salvage->parts_unread;
+		uint64_t begin = salvage->parts_begin;
 		Status status = base->is_unusable ? RUSD_NOT_FOUND : read_parts_from(salvage, base->index);
 		uint64_t reach;
 
-		if (status == RUSD_OK && salvage->parts_unread != unread)
+		if (status == RUSD_OK && salvage->parts_begin != begin)
 			status = journal_recheck(&salvage->journal);
 		reach = journal_reach(&salvage->journal, base->index);
 		if (status == RUSD_OK && reach < goal)
@@ -528,11 +538,11 @@ report_sources(const Salvage *salvage, const Base *base)
 			checkpoint_report(newest);
 	}
 	report_finding((Finding){.kind = FINDING_NOTE,
-							 .file = base->is_backup ? salvage->archive.directory : name},
+							 .file = base->backup != NULL ? salvage->archive->location : name},
 				   "started from %s at entry %" PRIu64 ", and replayed %" PRIu64 " entries",
-				   base->is_backup ? "the backup"
-				   : name != NULL  ? "the checkpoint"
-								   : "an empty store",
+				   base->backup != NULL ? "the backup"
+				   : name != NULL       ? "the checkpoint"
+										: "an empty store",
 				   base->index, salvage->last_index - base->index);
 }
 
@@ -546,11 +556,11 @@ report_alternative(const Salvage *salvage)
 		bool is_intact =
 			checkpoint != NULL && checkpoint->was_scanned && checkpoint->gap_count == 0;
 
-		if (base->is_unusable || !(base->is_backup || is_intact))
+		if (base->is_unusable || !(base->backup != NULL || is_intact))
 			continue;
 		report_finding(
 			(Finding){.kind = FINDING_NOTE,
-					  .file = is_intact ? checkpoint->view->data_path : salvage->archive.directory},
+					  .file = is_intact ? checkpoint->view->data_path : salvage->archive->location},
 			"its %s at entry %" PRIu64
 			" may have the lost data, but the Raft log leads from there only to entry %" PRIu64,
 			is_intact ? "checkpoint" : "backup", base->index,

@@ -32,10 +32,13 @@ typedef struct ArchivedFiles
 	ArchivedFile *files; /* all backups and the kept parts, sorted by first and last index */
 	uint32_t count;
 	uint32_t part_count;
-	bool is_partial; /* there were too many parts */
+	bool is_partial;        /* there were too many parts */
+	uint64_t dropped_index; /* the last index in any of the others */
 
 	/* These cover the whole directory. */
 	uint64_t last_index;
+	uint64_t wal_end;              /* the last index in any part */
+	bool is_chosen;                /* it has ARCHIVE_CHOSEN */
 	uint64_t stored_ns;            /* of the file that was stored last */
 	char refusal[PART_NAME_BYTES]; /* the name of the newest ARCHIVE_REFUSED file, or "" */
 	uint64_t refused_ns;

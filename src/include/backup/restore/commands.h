@@ -12,14 +12,13 @@
 
 #include "backup/restore/restore.h"
 
-/* For the two directories, "" is the same as NULL. */
 typedef struct RestoreSource
 {
-	const char *path; /* a database in etcd's format; the caller has checked its digest */
-	const char
-		*etcd_wal;       /* the WAL directory if `path` belongs to a stopped etcd member, or NULL */
-	const char *archive; /* a directory with the entries after `path`, or NULL */
-	RestoreTarget target; /* where the replay of the archive stops */
+	/* A database in etcd's format, whose digest the caller has checked.  NULL: the archive's backup. */
+	const char *path;
+	const char *etcd_wal; /* the WAL directory of a stopped etcd member; NULL or "": none */
+	Archive *archive;     /* ready for archive_open(), or NULL */
+	const RestoreCheck *check;
 } RestoreSource;
 
 /* Creates the member in config.data_dir.  `bump` is added to the revision (BOOT-39). */

@@ -7,7 +7,7 @@
 #ifndef RESTORE_RESTORE_H
 #define RESTORE_RESTORE_H
 
-#include "backup/restore/archive.h"
+#include "backup/catalog/archive.h"
 #include "base/port/fs.h"
 #include "bootstrap/startup/startup.h"
 #include "etcdformat/bolt/read.h"
@@ -29,6 +29,23 @@ struct RestoreFeed
 	uint64_t cluster_id; /* for the backup */
 };
 
+/* The answer that HashKV would give in a cluster with the content of the file (MAINT-31). */
+typedef struct RestoredHash
+{
+	uint32_t hash;
+	int64_t revision;
+	int64_t compact_revision;
+} RestoredHash;
+
+/* How a rehearsal compares the replayed archive with a live cluster. */
+typedef struct RestoreCheck
+{
+	/* Waits, and returns true, if the replay is to look for new parts. */
+	bool (*awaits)(const Archive *archive);
+	/* Gets the cluster's hash at archive->revision, if that is possible. */
+	bool (*hash)(const Archive *archive, RestoredHash *hash);
+} RestoreCheck;
+
 typedef struct RestorePlan
 {
 	BoltFile *file;
@@ -42,12 +59,9 @@ typedef struct RestorePlan
 	int64_t bump_from; /* the bump is added to this instead, if it is higher than the revision */
 	/* The folder of etcd's log, with committed entries that are not in the file.  NULL: none. */
 	const char *log_path;
-	/*
-	 * The archived log with the entries that are newer than the file.  archive_check() must have
-	 * checked it.  NULL: there is none.
-	 */
-	Archive *archive;
-	RestoreFeed *feed; /* replaces the archive; NULL: none */
+	Archive *archive;          /* open, with `file` as its backup; NULL: none */
+	const RestoreCheck *check; /* NULL: none */
+	RestoreFeed *feed;         /* replaces the archive; NULL: none */
 	/* The directory for a temporary file.  NULL: the store is built in memory. */
 	const char *scratch;
 	uint64_t log_end;       /* the last entry of etcd's Raft log */
@@ -76,14 +90,6 @@ extern Status restore_backup(const RestorePlan *plan, FILE *output, int64_t *rev
 							 char *message, size_t message_size);
 /* Writes a backup with its digest. */
 extern Status restore_export(const Snapshot *snapshot, FILE *output);
-
-/* The answer that HashKV would give in a cluster with the content of the file (MAINT-31). */
-typedef struct RestoredHash
-{
-	uint32_t hash;
-	int64_t revision;
-	int64_t compact_revision;
-} RestoredHash;
 
 /*
  * `revision` is as in a HashKV request, or 0 for the newest one.  Uses only plan->file and
@@ -114,10 +120,7 @@ typedef struct KeyExtract
 	uint64_t cluster_id; /* result; 0: the file does not record it */
 } KeyExtract;
 
-/*
- * Writes the keys of each range in ascending order.  Unlike a restore, it fails if the archive ends
- * before the target time.  Uses only plan->file and plan->archive.
- */
+/* Writes the keys of each range in ascending order.  Uses only plan->file and plan->archive. */
 extern Status restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message,
 							  size_t message_size);
 

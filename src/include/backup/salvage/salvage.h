@@ -7,6 +7,7 @@
 #ifndef SALVAGE_SALVAGE_H
 #define SALVAGE_SALVAGE_H
 
+#include "backup/catalog/archive.h"
 #include "backup/verify/finding.h"
 
 typedef struct SalvagePlan
@@ -14,7 +15,7 @@ typedef struct SalvagePlan
 	char *const *data_dirs;
 	char *const *wal_dirs; /* NULL, or one for each data directory; "": it has not moved */
 	uint32_t count;
-	const char *archive; /* "": none */
+	Archive *archive;    /* ready for archive_open_history(), or NULL */
 	const char *scratch; /* a directory for temporary files */
 	FILE *output;
 	bool accepts_loss; /* otherwise no backup is written if it would lack anything */

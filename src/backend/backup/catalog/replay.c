@@ -1,0 +1,189 @@
+/*
+ * replay.c
+ *	  Turns the parts after a backup into one verified sequence of entries.
+ *
+ * Several members archive the same Raft log, so parts may overlap.  Each is compared with the one
+ * that reaches furthest so far: by Raft's log matching property, equal terms at their last common
+ * index mean equal entries [restore-7].  A faulty part matters only if no other has its entries.
+ *
+ * src/backend/backup/catalog/replay.c
+ */
+#include "rusd.h"
+
+#include "archive_int.h"
+
+typedef struct PartReplay
+{
+	Archive *archive;
+	ArchiveApply *apply;
+	void *arg;
+	PartHeader *furthest;
+	uint64_t read_index; /* can be past stop_index */
+	bool is_done;
+	DeferredFault fault;
+	uint64_t fault_index; /* the last one of the faulty part */
+} PartReplay;
+
+Status
+archive_report_gap(Archive *archive, uint64_t reached, uint64_t next)
+{
+	return archive_fail(archive, RUSD_NOT_FOUND, "",
+						"the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
+						reached + 1, next - 1);
+}
+
+static Status
+replay_check_part(const PartReplay *replay, const PartHeader *part)
+{
+	Archive *archive = replay->archive;
+	const PartHeader *furthest = replay->furthest;
+	char name[PART_NAME_BYTES], other[PART_NAME_BYTES];
+	uint64_t term = archive->term;
+
+	part_name(name, part->first_index, part->last_index);
+	if (part->cluster_id != archive->cluster_id)
+		return archive_fail(archive, RUSD_DAMAGED, name,
+							"file belongs to cluster %" PRIx64 ", the backup to %" PRIx64,
+							part->cluster_id, archive->cluster_id);
+	if (term != 0 && part->first_index <= archive->index)
+		term = term_untagged(part_term_at(part, archive->index));
+	if (term != archive->term)
+		return archive_fail(archive, RUSD_INVALID, "",
+							"the backup and the WAL belong to different histories: entry %" PRIx64
+							" has the terms %" PRIu64 " and %" PRIu64,
+							archive->index, archive->term, term);
+	if (furthest == NULL || part->first_index > furthest->last_index ||
+		!part_conflicts(furthest, part))
+		return RUSD_OK;
+	part_name(other, furthest->first_index, furthest->last_index);
+	return archive_fail(archive, RUSD_INVALID, "",
+						"%s and %s belong to different histories, as after --force-new-cluster: "
+						"move the files of one history to another directory",
+						other, name);
+}
+
+static bool
+is_at_target_revision(const Archive *archive)
+{
+	return archive->target.revision != 0 && archive->revision >= archive->target.revision;
+}
+
+/* Only a later point proves that the archive has all writes up to a target time [restore-11]. */
+static Status
+replay_entry(PartReplay *replay, const WalRecordHeader *record)
+{
+	Archive *archive = replay->archive;
+	const EntryPoint *point = point_in(record);
+	Status status;
+
+	replay->read_index = record->index;
+	if (record->index > archive->stop_index)
+	{
+		replay->is_done = point != NULL;
+		if (point != NULL && point->wall_ms <= archive->target.wall_ms)
+			return archive_fail(archive, RUSD_IO, "",
+								"a part was unreadable during the search for the target time: try "
+								"again, or use --to-revision");
+		return RUSD_OK;
+	}
+	archive->message[0] = '\0';
+	status = replay->apply(replay->arg, record);
+	archive->reached_index = record->index;
+	if (point != NULL)
+		archive->reached_ms = point->wall_ms;
+	replay->is_done = is_at_target_revision(archive);
+	return status;
+}
+
+static Status
+replay_part(PartReplay *replay, PartCursor *cursor)
+{
+	PartHeader *part;
+	Status status;
+
+	if (replay->furthest != NULL && replay->furthest->last_index < cursor->part->first_index)
+	{
+		free(replay->furthest);
+		replay->furthest = NULL;
+	}
+	status = part_cursor_read(cursor, true, &part);
+	if (status != RUSD_OK)
+	{
+		if (cursor->part->last_index > replay->fault_index)
+			fault_defer(&replay->fault, replay->archive, status);
+		replay->fault_index = Max(replay->fault_index, cursor->part->last_index);
+		return RUSD_OK;
+	}
+	status = replay_check_part(replay, part);
+	for (const WalRecordHeader *record = part_first(part);
+		 record != NULL && status == RUSD_OK && !replay->is_done; record = part_next(part, record))
+		if (record->index > replay->read_index)
+			status = replay_entry(replay, record);
+	if (replay->furthest != NULL && replay->furthest->last_index >= part->last_index)
+		free(part);
+	else
+	{
+		free(replay->furthest);
+		replay->furthest = part;
+	}
+	return status;
+}
+
+Status
+archive_replay(Archive *archive, ArchiveApply *apply, void *arg)
+{
+	PartReplay replay = {.archive = archive,
+						 .apply = apply,
+						 .arg = arg,
+						 .read_index = archive->reached_index,
+						 .is_done = is_at_target_revision(archive)};
+	PartCursor cursor = {.archive = archive, .from_index = archive->reached_index};
+	uint64_t next_index = 0;
+	Status status = archive->backup.status;
+
+	/* After the target, the remaining parts with replayed entries are still compared. */
+	while (status == RUSD_OK && next_index == 0 && (status = part_cursor_next(&cursor)) == RUSD_OK)
+	{
+		if (cursor.part->first_index > replay.read_index + (replay.is_done ? 0 : 1))
+			next_index = cursor.part->first_index;
+		else
+			status = replay_part(&replay, &cursor);
+	}
+	part_cursor_close(&cursor);
+	free(replay.furthest);
+	if (status != RUSD_OK && status != RUSD_END)
+		return status;
+	if (replay.is_done)
+		return RUSD_OK;
+	if (replay.fault_index > replay.read_index)
+		return fault_raise(&replay.fault, archive);
+	if (replay.read_index < archive->listed.wal_end)
+		return archive_report_gap(archive, replay.read_index,
+								  next_index != 0 ? next_index : archive->listed.wal_end + 1);
+	return archive_has_target(archive) ? RUSD_END : RUSD_OK;
+}
+
+/* --archive-command can leave two histories in one directory, which diverge before the backup. */
+void
+archive_find_fork(Archive *archive)
+{
+	const ArchivedFiles *listed = &archive->listed;
+	const ArchivedFile *furthest = NULL;
+
+	for (uint32_t i = 0; i < listed->count && listed->files[i].first_index <= archive->index; i++)
+	{
+		const ArchivedFile *file = &listed->files[i];
+		PartHeader *one = NULL, *other = NULL;
+
+		if (file->is_backup)
+			continue;
+		if (furthest != NULL && file->first_index <= furthest->last_index &&
+			archive_read_part(archive, furthest, true, &one) == RUSD_OK &&
+			archive_read_part(archive, file, true, &other) == RUSD_OK && part_conflicts(one, other))
+			archive->fork_index = file->first_index;
+		free(one);
+		free(other);
+		if (furthest == NULL || file->last_index > furthest->last_index)
+			furthest = file;
+	}
+}

@@ -1,0 +1,140 @@
+/*
+ * archive.h
+ *	  Reads an archive: chooses a history and a backup, and supplies the entries after it.
+ *
+ * After a failure, archive->message says why.  RUSD_IO means that a file could not be read or
+ * decrypted, and RUSD_DAMAGED that it was read and is corrupt.
+ *
+ * src/include/backup/catalog/archive.h
+ */
+#ifndef CATALOG_ARCHIVE_H
+#define CATALOG_ARCHIVE_H
+
+#include "backup/catalog/catalog.h"
+#include "etcdformat/bolt/read.h"
+
+#define ARCHIVE_MESSAGE_BYTES 512
+
+typedef struct Archive Archive;
+
+/* The recovery target.  If both fields are 0, it is the newest entry in the archive. */
+typedef struct RestoreTarget
+{
+	int64_t revision; /* the last revision to apply; 0: wall_ms is the limit */
+	uint64_t wall_ms; /* milliseconds since 1970 */
+} RestoreTarget;
+
+typedef enum ArchivePurpose
+{
+	PURPOSE_MANUAL,     /* warns of signs of later writes */
+	PURPOSE_CHANGES,    /* the same, but the target only selects the backup; none: the oldest */
+	PURPOSE_UNATTENDED, /* fails instead of those warnings */
+	PURPOSE_REHEARSAL   /* also fails instead of replacing a faulty backup by an older one */
+} ArchivePurpose;
+
+/* A backup whose blocks are fetched as the bolt reader needs them. */
+typedef struct BackupFile
+{
+	BoltPager pager;
+	BoltFile bolt;
+	Archive *archive;
+	char name[PART_NAME_BYTES];
+	struct BackupBlock *blocks;
+	uint64_t released; /* blocks that the walk over the keys has left behind */
+	bool is_verified;
+	Status
+		status; /* stays set after a failed fetch, which a lookup may mistake for a missing key */
+} BackupFile;
+
+struct Archive
+{
+	/* The caller zeroes the struct, sets these fields, and does not move it afterwards. */
+	const Catalog *catalog;
+	const char *scratch; /* a private directory for a batch of parts; NULL: get them one by one */
+	RestoreTarget target;
+	ArchivePurpose purpose;
+	void (*warn)(const char *text);
+	BoltFile *file; /* the base backup; NULL: archive_open() chooses one */
+	bool skips_digest;
+	uint32_t parts_max; /* see ArchivedFiles */
+
+	/* Set by archive_open(). */
+	char history[CATALOG_NAME_BYTES]; /* the subdirectory, or "" */
+	char location[PATH_MAX];          /* for messages */
+	ArchivedFiles listed;             /* all backups, and the newest parts */
+	BackupFile backup;                /* unless the caller has set `file` */
+	uint64_t index, term, cluster_id; /* of the backup's last entry */
+	uint64_t stop_index;              /* the last entry up to the target time, or UINT64_MAX */
+	uint64_t fork_index;              /* parts before the backup contradict each other here, or 0 */
+	int64_t highest_revision;         /* in this history and the later ones */
+	bool is_older_history;            /* a later one has files, but begins after the target */
+
+	/* Set by the replay. */
+	uint64_t reached_index;
+	uint64_t reached_ms; /* the time in the last point, or 0 */
+	int64_t revision;
+
+	char message[ARCHIVE_MESSAGE_BYTES];
+};
+
+static inline bool
+archive_has_target(const Archive *archive)
+{
+	return archive->target.revision != 0 || archive->target.wall_ms != 0;
+}
+
+/* ---- archive.c ---- */
+
+/* Call archive_close() even after a failure. */
+extern Status archive_open(Archive *archive);
+/* Only lists a history: the last one with this ID, or else the newest. */
+extern Status archive_open_history(Archive *archive, uint64_t history_id);
+/* After a replay has met an unreadable part, warns and moves to a later backup if there is one. */
+extern bool archive_skip_unreadable(Archive *archive);
+extern void archive_close(Archive *archive);
+
+/* ---- replay.c ---- */
+
+/* Applies an entry, and updates archive->revision. */
+typedef Status ArchiveApply(void *arg, const WalRecordHeader *record);
+
+/*
+ * Passes on the entries after reached_index, up to the target.  The caller first sets `revision` to
+ * that of the backup.  Returns RUSD_END if the archive ends before the target, RUSD_NOT_FOUND at a
+ * gap, and RUSD_INVALID if files contradict each other.  If `apply` fails, the message is empty.
+ */
+extern Status archive_replay(Archive *archive, ArchiveApply *apply, void *arg);
+
+/* ---- backupfile.c ---- */
+
+/* Verifies the digest, and opens archive->backup in place of the previous one. */
+extern Status archive_open_backup(Archive *archive, const ArchivedFile *file);
+
+/* ---- partcursor.c ---- */
+
+/* Lists the history again, so that another replay finds the parts that have arrived since. */
+extern Status archive_list(Archive *archive);
+
+/* Visits parts in the order of their first index.  The caller sets the first four fields. */
+typedef struct PartCursor
+{
+	Archive *archive;
+	uint64_t from_index; /* only parts that end at or after it */
+	uint64_t end_index;  /* and before this one, unless it is 0 */
+	bool wants_headers;  /* large parts are not worth prefetching */
+
+	const ArchivedFile *part;
+	const ArchivedFiles *listed;
+	ArchivedFiles window;
+	uint32_t position;
+	uint64_t highest_index;
+	uint32_t batch_begin, batch_end; /* positions of the prefetched parts */
+} PartCursor;
+
+/* Sets cursor->part, or returns RUSD_END. */
+extern Status part_cursor_next(PartCursor *cursor);
+/* Reads and validates cursor->part, or only its header.  The caller frees *part. */
+extern Status part_cursor_read(PartCursor *cursor, bool is_whole, PartHeader **part);
+extern void part_cursor_close(PartCursor *cursor);
+
+#endif /* CATALOG_ARCHIVE_H */

@@ -43,12 +43,15 @@ typedef struct KeyImport
 static Status
 keys_store(KeyImport *import, const ImportedVersion *version)
 {
+	Status status;
+
 	import->bytes += version->key.length + version->value.length;
 	if (++import->versions % PROGRESS_VERSIONS == 0)
 		progress_show(&import->progress, import->bytes);
 	if (import->sort != NULL && !import->has_stored_batch && version->is_tombstone)
 		return RUSD_OK;
-	return store_import_version(import->restore->store, version);
+	status = store_import_version(import->restore->store, version);
+	return status == RUSD_OK ? restore_limit_growth(import->restore) : status;
 }
 
 /* A paged file does not keep the values. */

@@ -372,6 +372,8 @@ apply_archived(void *arg, const WalRecordHeader *record)
 	Status status = restore_replay_apply(replay, record);
 
 	archive->revision = store_root(restore->store)->revision;
+	if (status == RUSD_OK)
+		status = restore_limit_growth(replay->restore);
 	if (status != RUSD_OK || (record->kind != ENTRY_POINT && record->kind != ENTRY_COMPACT))
 		return status;
 	if (clock_os.monotonic_ns(&clock_os) - replay->reported_ns >= REPORT_INTERVAL_NS)

@@ -7,3 +7,4 @@ SERVER_OBJS += src/backend/backup/restore/role.o
 SERVER_OBJS += src/backend/backup/restore/spill.o
 SERVER_OBJS += src/backend/backup/restore/sort.o
 SERVER_OBJS += src/backend/backup/restore/keys.o
+SERVER_OBJS += src/backend/backup/restore/diskspace.o

@@ -562,7 +562,7 @@ restore_content(Restore *restore)
  */
 
 static Status
-write_checkpoint(const Restore *restore, Shm *shm, FileOps *fs)
+write_checkpoint(Restore *restore, Shm *shm, FileOps *fs)
 {
 	ShmRequests *requests = shm->requests;
 	Progress progress = progress_begin("writing the data", 0);
@@ -582,7 +582,10 @@ write_checkpoint(const Restore *restore, Shm *shm, FileOps *fs)
 		written = checkpointer_written(checkpointer, &pages);
 		progress.all = pages * PAGE_BYTES;
 		if (pages > 0)
+		{
 			progress_show(&progress, written * PAGE_BYTES);
+			restore_release_frames(restore, checkpointer_next_page(checkpointer));
+		}
 		if (status != RUSD_AGAIN)
 			continue;
 		status = RUSD_OK;
@@ -685,15 +688,10 @@ static Status
 restore_pack(Store *store)
 {
 	Status status = RUSD_OK;
-	bool done = false;
 
 	while (status == RUSD_OK && store_hurry_compaction(store))
 		status = store_background(store, 0);
-	store_defragment_begin(store);
-	while (status == RUSD_OK && !done)
-		status = store_defragment_step(store, 0, &done);
-	store_defragment_end(store);
-	return status;
+	return status == RUSD_OK ? restore_defragment(store) : status;
 }
 
 /* HashKV depends on the last compaction, so the store first catches up with the cluster's. */

@@ -33,6 +33,8 @@ typedef struct Restore
 	bool keeps_times;
 	RevisionTime *times; /* ascending; restore_finish() frees them */
 	size_t time_count;
+	uint64_t check_pages;  /* the size at which free disk space is checked next */
+	uint64_t release_page; /* the checkpoint's position at which frames are released next */
 	char *message;
 	size_t message_size;
 } Restore;
@@ -60,5 +62,11 @@ extern Status restore_open_log(Restore *restore);
 extern Status restore_log(Restore *restore);
 /* Applies the archived log up to the user's target, after all of the file is in the store. */
 extern Status restore_replay(Restore *restore);
+
+extern Status restore_defragment(Store *store);
+/* Call it after each change.  It defragments a store that is about to fill the disk. */
+extern Status restore_limit_growth(Restore *restore);
+/* Call it while the checkpoint writes.  It may destroy the pages before `next_page`. */
+extern void restore_release_frames(Restore *restore, uint64_t next_page);
 
 #endif /* RESTORE_INT_H */

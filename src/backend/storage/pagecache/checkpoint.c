@@ -88,6 +88,12 @@ checkpointer_written(const Checkpointer *checkpointer, uint64_t *all)
 	return checkpointer->written;
 }
 
+uint64_t
+checkpointer_next_page(const Checkpointer *checkpointer)
+{
+	return checkpointer->next;
+}
+
 void
 checkpointer_destroy(Checkpointer *checkpointer)
 {

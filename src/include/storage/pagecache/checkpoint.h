@@ -202,6 +202,8 @@ extern bool checkpointer_waits_for_readers(const Checkpointer *checkpointer);
  * pages that it must write in total, or to 0 if no checkpoint is writing pages now.
  */
 extern uint64_t checkpointer_written(const Checkpointer *checkpointer, uint64_t *all);
+/* While it writes pages: those before this one have been copied from their frames. */
+extern uint64_t checkpointer_next_page(const Checkpointer *checkpointer);
 extern void checkpointer_destroy(Checkpointer *checkpointer);
 
 /* Reads the map of *bits pages.  The caller must free *bitmap, which is NULL if *bits is 0. */

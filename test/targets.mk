@@ -89,6 +89,7 @@ $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients
 $(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar build/released/rusd-c6ff8e1,  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
+$(call suite, check-large-restore,    all,                  --tiers=long test/cluster/archive_reading.py -n0 -s)
 $(call suite, check-storm,            large-programs,       $(MANUAL) test/cluster/storm.py -n0 -s)
 $(call suite, check-fresh,            FORCE,                $(MANUAL) test/packages/machines.py::test_fresh)
 $(call suite, check-packages,         FORCE,                $(MANUAL) test/packages/machines.py::test_packages)

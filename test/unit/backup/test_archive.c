@@ -85,11 +85,7 @@ add_part(uint64_t cluster_id, uint64_t first, uint64_t last, size_t cut)
 static Bytes
 make_backup(uint64_t index, uint64_t term)
 {
-	static struct
-	{
-		TestFile file;
-		uint8_t digest[BOLT_DIGEST_BYTES];
-	} backup;
+	static TestFile backup;
 	uint8_t numbers[3][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
 	size_t length = schema_put_revision(revision, &(SchemaRevision){.main = 10 * index});
 	const TestPair pairs[] = {
@@ -106,9 +102,9 @@ make_backup(uint64_t index, uint64_t term)
 	schema_put_number(numbers[2], term);
 	meta.value_length = file_small_bucket(bucket, pairs, lengthof(pairs));
 	for (uint64_t page = 0; page < 2; page++)
-		file_put_meta(&backup.file, page, page, 2);
-	file_put_leaf(&backup.file, 2, 0, &meta, 1);
-	digest_add(digest, &backup.file, sizeof(backup.file));
+		file_put_meta(&backup, page, page, 2);
+	file_put_leaf(&backup, 2, 0, &meta, 1);
+	digest_add(digest, backup.pages, sizeof(backup.pages));
 	digest_end(digest, backup.digest);
 	return (Bytes){(const uint8_t *) &backup, sizeof(backup)};
 }
@@ -540,12 +536,12 @@ a_chosen_directory_stands_for_its_own_history(void **state)
 	write_file(ARCHIVE_REFUSED "7", "", 0);
 	add_history(2, 0xb);
 	add_backup(10);
-	add_part(CLUSTER, 1, 60, 0);
+	add_part(CLUSTER, 1, 62, 0);
 	add_history(3, 0xa);
 	write_file(ARCHIVE_CHOSEN, "", 0);
 	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "20");
 	/* Clients of the rival have seen its revisions [restore-8]. */
-	assert_int_equal(archive.highest_revision, 600);
+	assert_int_equal(archive.highest_revision, 602);
 	add_part(CLUSTER, 21, 30, 0);
 	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
 	add_backup(25);

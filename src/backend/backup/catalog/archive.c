@@ -190,6 +190,24 @@ archive_skip_unreadable(Archive *archive)
 
 /* ---- one history ---- */
 
+/* A point has the revision of an earlier entry, and each later write may have added one. */
+static int64_t
+revision_bound(const PartHeader *part)
+{
+	int64_t revision = part->last_revision;
+	uint64_t counted = part->last_index;
+	const WalRecordHeader *record;
+
+	for (record = part_first(part); record != NULL; record = part_next(part, record))
+		if (point_in(record) != NULL)
+			counted = point_in(record)->index;
+	for (record = part_first(part); record != NULL; record = part_next(part, record))
+		revision += record->index > counted &&
+					(record->kind == ENTRY_PUT || record->kind == ENTRY_DELETE_RANGE ||
+					 record->kind == ENTRY_TXN);
+	return revision;
+}
+
 /* Raises highest_revision to the end of the history.  Returns its cluster, or 0 if that is unknown. */
 static uint64_t
 read_history_end(Archive *archive)
@@ -203,9 +221,9 @@ read_history_end(Archive *archive)
 		const ArchivedFile *file = &listed->files[listed->count - i];
 		PartHeader *header;
 
-		if (!file->is_backup && archive_read_part(archive, file, false, &header) == RUSD_OK)
+		if (!file->is_backup && archive_read_part(archive, file, true, &header) == RUSD_OK)
 		{
-			revision = header->last_revision;
+			revision = revision_bound(header);
 			cluster_id = header->cluster_id;
 			free(header);
 		}
@@ -388,7 +406,7 @@ report_no_backup(Archive *archive)
 	if (archive->highest_revision != 0)
 		return archive_fail(archive, RUSD_NOT_FOUND, "",
 							"there is no backup that is old enough, or no WAL from it to the "
-							"target: the archive ends at revision %" PRId64
+							"target: the archive ends near revision %" PRId64
 							", which a restore without a target reaches",
 							archive->highest_revision);
 	return archive_fail(archive, RUSD_NOT_FOUND, "", "there is no backup %s",

@@ -48,11 +48,13 @@ import overload
 import overtls
 import past
 import plane
+import uploads
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
          "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "scrubbing": scrubbing.scrubbing,
+         "uploads": uploads.uploads,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,

@@ -84,18 +84,22 @@ def backup_and_restore() -> None:
         run_now(space, "rusd-backup", "last")
         snapshot, = (name for name in stored() if name.startswith("last-"))
 
-        release.succeeds("uninstall", "rusd")
-        restore = (*values, "replicas=1", "restore.snapshot=" + snapshot, "restore.bumpRevision=1000000000")
-        release.refuses("requires new volumes", "install", "rusd", CHART, "--set=" + ",".join(restore))
+        def suspend() -> None:
+            release.upgrade("suspend=true", "backup.enabled=false")
+            until(lambda: not release.pods(), "the pods are gone")
+
+        suspend()
+        restore = ("suspend=false", "replicas=1", "restore.snapshot=" + snapshot, "restore.bumpRevision=1000000000")
+        release.refuses("requires new volumes", "upgrade", "rusd", CHART, "--reuse-values", "--set=" + ",".join(restore))
         space.kubectl("delete", "pvc", "-l", "app.kubernetes.io/instance=rusd")
-        release.install(*restore, "restore.snapshot=mistyped.db")
+        release.upgrade(*restore, "restore.snapshot=mistyped.db")
         until(lambda: any(status["name"] == "download" and status["restartCount"] for pod in release.pods().values()
                           for status in pod["status"].get("initContainerStatuses", [])), "the download of a missing snapshot fails")
-        release.succeeds("uninstall", "rusd")
+        suspend()
         space.kubectl("delete", "pvc", "-l", "app.kubernetes.io/instance=rusd")
         space.add_volumes(3)
         with release.writer(3, *login) as after:
-            release.install(*restore)
+            release.upgrade(*restore)
             release.settles(1)
             after.progresses()
             # A restart must not restore again.

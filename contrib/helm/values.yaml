@@ -271,6 +271,8 @@ archive:
   autoRestore: true
   # A CronJob that restores the archive, into ephemeral storage of about three times a snapshot,
   # and compares it with the cluster. The alert RusdBackupUnproven expects it at least daily.
+  # With an archive.timeout above 30s, it compares only if image.tag is empty and timeoutSeconds is
+  # at least twice that timeout.
   rehearsal:
     # Create the CronJob, if archive.enabled.
     enabled: true

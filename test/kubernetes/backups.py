@@ -54,6 +54,7 @@ def completes(space: Namespace, *selection: str) -> bool:
 def run_now(space: Namespace, cronjob: str, name: str) -> None:
     space.kubectl("create", "job", name, "--from=cronjob/" + cronjob)
     check(completes(space, "--field-selector=metadata.name=" + name), "the Job %s fails" % name)
+    check("not compared" not in space.kubectl("logs", "job/" + name), "the rehearsal cannot reach the cluster")
     space.kubectl("delete", "job", name)
 
 

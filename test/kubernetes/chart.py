@@ -112,7 +112,7 @@ def test_restricted() -> None:
 
 def test_commands(server: str, ctl: str) -> None:
     """Both programs parse all flags before they act on --help."""
-    for pod in (pod for values in (EVERYTHING, RECOVERY, OLD_IMAGE) for pod in pods(render(values))):
+    for pod in (pod for values in (EVERYTHING, RECOVERY, OLD_IMAGE, BUCKET + ",archive.timeout=5m") for pod in pods(render(values))):
         for program, *words in (container["command"] for container in containers(pod)):
             if program != "rclone":
                 printed = output(server if program == "rusd" else ctl, *words, "--help")
@@ -301,9 +301,16 @@ def test_restore_source() -> None:
     check([variables(server)["RCLONE_CONFIG_%s_PASSWORD" % name]["secretKeyRef"]["name"] for name in ("SOURCE", "ARCHIVE")] == ["theirs", "crypt"], str(server))
 
 
+@pytest.mark.parametrize("timeout, compares, flags", [
+    ("5s", True, []), ("30s,image.tag=pinned", True, []), ("2m30s", True, ["--archive-wait=240s"]), ("2m30s,image.tag=pinned", False, []), ("1h", False, [])])
+def test_daily_rehearsal(timeout: str, compares: bool, flags: list[str]) -> None:
+    """A long archive.timeout must not make it fail."""
+    job = containers(list(pods(render(ARCHIVE + "archive.timeout=" + timeout)))[-1])[-1]
+    check(("RUSDCTL_ENDPOINTS" in variables(job)) == compares and [word for word in job["command"] if "-wait" in word] == flags, str(job))
+
+
 def test_restore_steps() -> None:
     running, names = render(ARCHIVE + DEFAULT), set()
-    check("RUSDCTL_ENDPOINTS" in variables(containers(list(pods(running))[-1])[-1]), "the daily rehearsal compares with the cluster")
     for target, flags in (("toTime=latest", []), ("toTime=2026-12-21T13:03:20Z", ["--to-time=2026-12-21T13:03:20Z"]), ("toRevision=1000000000007", ["--to-revision=1000000000007"])):
         objects = render(ARCHIVE + "archive.rehearsal." + target)
         name, = (name for name in objects if objects[name] != running.get(name))

@@ -2,6 +2,13 @@
 {{- define "rusd.rehearsal" -}}
 {{- $target := last . -}}
 {{- with first . -}}
+{{- /*
+A comparison waits until the latest write is archived. rusdctl's default wait suits an archive.timeout
+of up to 30 s. A longer one needs time in the Job, and a flag that a pinned image may lack.
+*/}}
+{{- $timeout := toDate "2006Z07" "1970Z" | dateModify .Values.archive.timeout | unixEpoch | int -}}
+{{- $waitsLonger := and (gt $timeout 30) (le (mul $timeout 2) (int .Values.archive.rehearsal.timeoutSeconds)) (not .Values.image.tag) -}}
+{{- $compares := and (not $target) (or (le $timeout 30) $waitsLonger) -}}
 activeDeadlineSeconds: {{ int .Values.archive.rehearsal.timeoutSeconds }}
 backoffLimit: 1
 template:
@@ -26,26 +33,28 @@ template:
           - --to-revision={{ int64 $target.toRevision }}
           {{- else if and $target (ne $target.toTime "latest") }}
           - --to-time={{ $target.toTime }}
+          {{- else if and $compares $waitsLonger }}
+          - --archive-wait={{ add $timeout 90 }}s
           {{- end }}
         envFrom: {{- include "rusd.rcloneEnvFrom" . | default "[]" | nindent 10 }}
         env:
           {{- include "rusd.rcloneEnv" . | nindent 10 }}
           {{- include "rusd.cryptEnv" (list . "archive") | nindent 10 }}
-          {{- if not $target }}
+          {{- if $compares }}
           {{- include "rusd.clientEnv" (list . (include "rusd.endpoints" .)) | nindent 10 }}
           {{- end }}
         volumeMounts:
           - {name: scratch, mountPath: /var/tmp}
           - {name: rclone, mountPath: /opt/rclone, readOnly: true}
           {{- include "rusd.rcloneMounts" . | nindent 10 }}
-          {{- if not $target }}
+          {{- if $compares }}
           {{- include "rusd.clientMounts" . | nindent 10 }}
           {{- end }}
     volumes:
       - {name: scratch, emptyDir: {}}
       - {name: rclone, emptyDir: {}}
       {{- include "rusd.rcloneVolumes" . | nindent 6 }}
-      {{- if not $target }}
+      {{- if $compares }}
       {{- include "rusd.clientVolumes" . | nindent 6 }}
       {{- end }}
 {{- end -}}

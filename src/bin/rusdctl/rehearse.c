@@ -131,7 +131,7 @@ has_usable_access(void)
 const RestoreCheck *
 rehearsal_check(int64_t wait_ns)
 {
-	static const RestoreCheck check = {rehearsal_awaits, rehearsal_hash};
+	static const RestoreCheck check = {.awaits = rehearsal_awaits, .hash = rehearsal_hash};
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const char *error = "no endpoint responds";
 

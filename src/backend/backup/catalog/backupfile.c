@@ -103,7 +103,8 @@ archive_close_backup(Archive *archive)
 {
 	bolt_close(&archive->backup.bolt);
 	free(archive->backup.blocks);
-	archive->backup = (BackupFile){.pager = {backup_load, backup_release}, .archive = archive};
+	archive->backup =
+		(BackupFile){.pager = {.load = backup_load, .release = backup_release}, .archive = archive};
 }
 
 static Status

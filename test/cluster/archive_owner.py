@@ -256,3 +256,15 @@ def test_snap_db_after_a_stop(program):
         put(node, b"key-last")
         node.stop()
         assert b"key-last" in path.read_bytes()
+
+
+@pytest.mark.parametrize("command", ["ln -f", "mv"])
+def test_command_that_does_not_copy(program, ctl, top, command):
+    archive = Archive(ctl, str(top / "archive"))
+    with Node(program, ["--archive-command=%s %%p %s/%%f" % (command, archive.place), "--backup-interval=1h", *QUICK]) as node:
+        archive.wait_for_backup(node)
+        put(node, b"key")
+        node.stop()
+        assert not node.logged("could not remove")
+    with restored(archive, program) as copy:
+        assert keys_of(copy) == [b"key"]

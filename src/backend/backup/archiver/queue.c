@@ -198,40 +198,34 @@ remove_older_marker(void *arg, const char *name)
 		(void) cleanup->fs->unlink(cleanup->fs, queue_path(path, name));
 }
 
+/* The part is never truncated, because --archive-command may have made a hard link to it. */
 Status
 archive_queue_remove(FileOps *fs, const char *name)
 {
-	char path[PATH_BYTES];
-	uint64_t first, last;
-	int result;
+	char path[PATH_BYTES], done[PATH_BYTES + sizeof(DONE_SUFFIX)];
+	MarkerCleanup cleanup = {.fs = fs};
+	uint64_t first;
+	int result = 0;
 
-	if (part_parse(name, &first, &last))
+	(void) snprintf(done, sizeof(done), "%s" DONE_SUFFIX, queue_path(path, name));
+	if (part_parse(name, &first, &cleanup.last_index))
 	{
-		/*
-		 * The new name must be durable before the file is emptied.  Otherwise a crash could leave
-		 * an empty file under the old name, and it would be copied.
-		 */
-		MarkerCleanup cleanup = {.fs = fs, .last_index = last};
-		char from[PATH_BYTES], to[PATH_BYTES + sizeof(DONE_SUFFIX)];
-		int file;
+		int marker = fs->open(fs, done, O_RDWR | O_CREAT);
 
-		(void) snprintf(to, sizeof(to), "%s" DONE_SUFFIX, queue_path(from, name));
-		result = fs->rename(fs, from, to);
+		/* On a disk too full for an empty file, the part itself is the marker until the next. */
+		if (marker < 0)
+			result = fs->rename(fs, path, done);
+		else
+			fs->close(fs, marker);
 		if (result == 0)
 			result = fs->sync_dir(fs, ARCHIVE_FOLDER);
-		if (result < 0)
-			return fs_status(result);
-		file = fs->open(fs, to, O_RDWR);
-		if (file >= 0)
-		{
-			(void) fs->truncate(fs, file, 0);
-			fs->close(fs, file);
-		}
-		result = fs->list(fs, ARCHIVE_FOLDER, remove_older_marker, &cleanup);
-		return result < 0 ? fs_status(result) : RUSD_OK;
+		if (result == 0)
+			result = fs->list(fs, ARCHIVE_FOLDER, remove_older_marker, &cleanup);
 	}
-	result = fs->unlink(fs, queue_path(path, name));
-	return result < 0 ? fs_status(result) : RUSD_OK;
+	if (result < 0)
+		return fs_status(result);
+	result = fs->unlink(fs, path);
+	return result < 0 && result != -ENOENT ? fs_status(result) : RUSD_OK;
 }
 
 /* ---- the time of the last backup ---- */

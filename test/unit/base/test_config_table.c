@@ -133,8 +133,9 @@ reload_file_takes_every_reloadable_value(void **state)
 	for (const Param *param = params; param < params + param_count; param++)
 		for (size_t i = 0; param->reload && i < lengthof(forms); i++)
 		{
-			const char *text = config_keep_formatted("%s%s = %s%s", forms[i].before, param->flag,
-													 sample_value(param), forms[i].after);
+			const char *text =
+				config_keep_formatted(i % 2 == 0 ? "%s%s = %s%s" : "%s%s=\"%s\"%s", forms[i].before,
+									  param->flag, sample_value(param), forms[i].after);
 
 			write_config(text, strlen(text));
 			accepted(config_keep_formatted("--config-reload=%s", config_path));

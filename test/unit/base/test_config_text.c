@@ -316,14 +316,14 @@ lines_of_the_reload_file_are_read_alike(void **state)
 		accepted(arguments);
 		assert_string_equal(config.log_level, "error");
 	}
-	write_config("warning-apply-duration=\"1s\"\n", 28);
+	write_config("warning-apply-duration=\"1\"\n", 27);
 	refused(arguments, "invalid value for warning-apply-duration: parse error: a duration needs a "
 					   "unit, as in 30s or 1h30m");
 	write_config("log\xe2\x80\x93level=warn\n", 18);
-	refused(arguments, "expected name=value: log\xe2\x80\x93level; found a typographic dash "
+	refused(arguments, "unknown parameter log\xe2\x80\x93level; found a typographic dash "
 					   "(U+2013) instead of a plain one");
 	write_config("discovery-pasword=secret\n", 25);
-	refused(arguments, "expected name=value: discovery-pasword");
+	refused(arguments, "unknown parameter discovery-pasword");
 }
 
 int

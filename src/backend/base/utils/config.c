@@ -183,8 +183,8 @@ config_take_line(char *line, Config *into, char error[CONFIG_ERROR_SIZE])
 	{
 		const char *odd = text_oddity(key, strlen(key), buffer);
 
-		return refuse(error, "expected name=value: %.*s%s%s", (int) Min(strcspn(key, " \t"), 200),
-					  key, odd != NULL ? "; found " : "", odd != NULL ? odd : "");
+		return refuse(error, "unknown parameter %.*s%s%s", (int) Min(strcspn(key, " \t"), 200), key,
+					  odd != NULL ? "; found " : "", odd != NULL ? odd : "");
 	}
 	if (!param->reload)
 		return refuse(error, "%s cannot be changed without a restart", param->flag);

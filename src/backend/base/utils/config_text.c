@@ -179,6 +179,17 @@ trim_in_place(char *text)
 	return text + strspn(text, " \t");
 }
 
+static char *
+unquote_in_place(char *text)
+{
+	char *closing = *text == '"' || *text == '\'' ? strchr(text + 1, *text) : NULL;
+
+	if (closing == NULL || closing[1] != '\0')
+		return text;
+	*closing = '\0';
+	return text + 1;
+}
+
 char *
 text_next_line(char **rest)
 {
@@ -211,7 +222,7 @@ text_split_pair(char *pair, char **name, char **value, char error[TEXT_ERROR_SIZ
 	const char *odd = text_damage(pair);
 
 	*name = trim_in_place(strsep(&pair, "="));
-	*value = pair != NULL ? trim_in_place(pair) : NULL;
+	*value = pair != NULL ? unquote_in_place(trim_in_place(pair)) : NULL;
 	if (odd == NULL)
 		odd = *value == NULL ? text_oddity(*name, strlen(*name), buffer)
 							 : text_edge_fault(*name, strlen(*name), buffer);

@@ -28,12 +28,16 @@ def test_seed(program, directory, seeds):
     check(not outcome.violation, outcome.violation and outcome.report())
 
 
-@pytest.mark.long
-def test_bad_renewal_with_members_file(program, directory):
-    """The fixed seeds have neither."""
+@pytest.mark.slow
+@pytest.mark.parametrize("steps", [
+    "members=3 state=auto tls=yes members-file=yes: renew m3 other-ca; crash m3; start m3; force m3; write; "
+    "terminate m1; terminate m2; start m1; wipe m2; wipe m3; recover m1,m2,m3; write",
+    "members=2 state=auto witness=yes forbid-bootstrap=yes: crash m1; write; write; crash m2; start m1; write; start m2; "
+    "crash-witness; wipe m1; recover m1,m2; write"], ids=["tls-and-members-file", "witness"])
+def test_plan(program, directory, steps):
+    """Setups that the fixed seeds lack."""
     fuzz.clear_environment()
-    plan = Plan.parse("members=3 state=auto tls=yes members-file=yes: renew m3 other-ca; crash m3; start m3; force m3; write; "
-                      "terminate m1; terminate m2; start m1; wipe m2; wipe m3; recover m1,m2,m3; write")
+    plan = Plan.parse(steps)
     outcome = fuzz.run(fuzz.options_for(program, None, SLOWDOWN), plan, directory)
     check(not outcome.violation, outcome.violation and outcome.report())
 

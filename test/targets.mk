@@ -51,6 +51,7 @@ $(call suite, check-names,                all,              test/packages/etcd_n
 $(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
 $(call suite, check-processes,            server-programs $(SLOW_RELEASES),  test/cluster)
 $(call suite, check-upgrade,              all $(RELEASES) $(SLOW_RELEASES),  test/cluster/upgrade.py)
+$(call suite, check-mixed,                all $(RELEASES),  test/cluster/mixed.py)
 
 # $(call cluster,NAME,FILES IN test/cluster)
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))

@@ -273,6 +273,27 @@ def test_timeout(store, fate):
     assert [kv.version for kv in store.client.range(b"jobs/", b"jobs0").kvs] == [1] * (9 - (fate == "consumed"))
 
 
+@pytest.mark.parametrize("code", ["UNAVAILABLE", "FAILED_PRECONDITION"], ids=["election", "learner"])
+def test_reads_fail_repeatedly(store, code):
+    def fail(number, forward):
+        if number % 4:
+            raise Injected(code)
+        return forward()
+    with Interceptor(store.client, Range=fail) as proxy:
+        store.recover(*store.lose(), "--apply", via=proxy.endpoint)
+    assert store.content() == JOBS
+
+
+def test_lasting_outage(store):
+    def fail(number, forward):
+        if number > 1:
+            raise Injected("UNAVAILABLE")
+        return forward()
+    with Interceptor(store.client, Txn=fail) as proxy:
+        plan = store.recover(*store.lose(), *IN_THREES, "--command-timeout=3s", via=proxy.endpoint, status=1)
+    assert counts(plan) == {"done": 3, "uncertain": 3, "remaining": 3}
+
+
 def test_leader_change(ctl, program):
     with Cluster(program, 3, election_ms=1000) as cluster:
         cluster.start()

@@ -90,7 +90,7 @@ read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const c
 	for (size_t attempts = 1;; attempts++)
 	{
 		const char *why = NULL;
-		bool is_absent = true;
+		bool is_absent = false;
 		void *reply;
 
 		ctl.access.connect.response_max = cluster.has_huge_value ? 0 : RESPONSE_BYTES_MAX;
@@ -108,6 +108,7 @@ read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const c
 			/* A learner responds with FailedPrecondition. */
 			if (!is_transient(*code) && *code != RPC_FAILED_PRECONDITION)
 				return NULL;
+			may_recover = true;
 		}
 		else if (*code == RPC_OK)
 			*error = why;

@@ -48,11 +48,13 @@ import overload
 import overtls
 import past
 import plane
+import recovering
 import uploads
 import watching
 
 PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
+         "recover": recovering.recovering,
          "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "scrubbing": scrubbing.scrubbing,
          "uploads": uploads.uploads,
          "slow": memory.slow, "idle": memory.idle,
@@ -64,7 +66,7 @@ PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained"
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
          "locks": locking.handoffs, "overload": overload.overload, "short": short.short,
          "corpus-quota": corpus.quota, "corpus-cpu": corpus.cpu}
-WITHOUT_ETCD = {"slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
+WITHOUT_ETCD = {"recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 
 
 def options() -> argparse.Namespace:

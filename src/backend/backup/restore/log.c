@@ -327,6 +327,7 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 	if (status != RUSD_OK)
 		return restore_fail(restore, status, "could not apply WAL entry %" PRIx64 ": %s",
 							record->index, status_text(status));
+	inherit_from_entry(restore, record, verdict);
 	replay->revisions[record->index % REVISIONS_KEPT] = revision;
 	if (kind != ENTRY_POINT)
 		return RUSD_OK;

@@ -1,5 +1,6 @@
 SERVER_OBJS += src/backend/backup/restore/backup.o
 SERVER_OBJS += src/backend/backup/restore/commands.o
+SERVER_OBJS += src/backend/backup/restore/inherit.o
 SERVER_OBJS += src/backend/backup/restore/restore.o
 SERVER_OBJS += src/backend/backup/restore/recover.o
 SERVER_OBJS += src/backend/backup/restore/log.o

@@ -523,6 +523,9 @@ restore_file(Restore *restore)
 		status = restore_each_of(restore, SCHEMA_ALARM, add_alarm);
 	if (status == RUSD_OK)
 		status = restore_each_of(restore, SCHEMA_META, restore_add_budget);
+	/* A snapshot alone becomes an ordinary cluster, as it does in etcd. */
+	if (status == RUSD_OK && (restore->plan->archive != NULL || restore->plan->feed != NULL))
+		status = inherit_from_backup(restore);
 	return status;
 }
 
@@ -536,12 +539,16 @@ restore_content(Restore *restore)
 	int64_t revision;
 
 	if (status == RUSD_OK)
-		status = plan->archive != NULL || plan->feed != NULL ? restore_replay(restore)
-															 : restore_log(restore);
+		status = plan->archive != NULL || plan->feed != NULL
+					 ? inherit_finish(restore, restore_replay(restore))
+					 : restore_log(restore);
 	if (status == RUSD_OK)
 		status = store_forget_full(restore->store);
 	if (status != RUSD_OK)
 		return status;
+	/* [restore-22] */
+	if (plan->automatic != NULL && (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0)
+		return RUSD_OK;
 	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */
 	revision = Max(store_root(restore->store)->revision, plan->bump_from);
 	if (restore->plan->bump == 0)

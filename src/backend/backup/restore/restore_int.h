@@ -35,6 +35,10 @@ typedef struct Restore
 	size_t time_count;
 	uint64_t check_pages;  /* the size at which free disk space is checked next */
 	uint64_t release_page; /* the checkpoint's position at which frames are released next */
+	/* For inherit.c. */
+	uint64_t witness_id;
+	int64_t refused_copy_at; /* the revision at which replicated data was last refused, or 0 */
+	bool was_promoted;
 	char *message;
 	size_t message_size;
 } Restore;
@@ -68,5 +72,10 @@ extern Status restore_defragment(Store *store);
 extern Status restore_limit_growth(Restore *restore);
 /* Call it while the checkpoint writes.  It may destroy the pages before `next_page`. */
 extern void restore_release_frames(Restore *restore, uint64_t next_page);
+
+/* inherit.c: before the replay, after each of its entries, and at its end. */
+extern Status inherit_from_backup(Restore *restore);
+extern void inherit_from_entry(Restore *restore, const WalRecordHeader *record, Status verdict);
+extern Status inherit_finish(Restore *restore, Status replayed);
 
 #endif /* RESTORE_INT_H */

@@ -27,6 +27,7 @@
 #include "storage/store/budget.h"
 #include "storage/store/history.h"
 #include "storage/store/lease.h"
+#include "storage/store/restored.h"
 #include "storage/store/system.h"
 #include "storage/wal/recovery.h"
 
@@ -453,6 +454,31 @@ list_positions(const ListBuilder *lists)
 }
 
 static Status
+list_witness(const ListBuilder *lists)
+{
+	uint64_t id;
+	Status status = store_find_witness(lists->snapshot, &id, &(bool){false});
+
+	return status == RUSD_OK && id != 0 ? add_number(lists, SCHEMA_META, SCHEMA_META_WITNESS, id)
+										: status;
+}
+
+static Status
+list_standby(const ListBuilder *lists)
+{
+	Bytes record;
+	Status status;
+
+	if ((lists->snapshot->root.alarms & ROOT_FOLLOWS) == 0)
+		return RUSD_OK;
+	status = store_export_standby(lists->snapshot, lists->arena, &record);
+	if (status == RUSD_OK)
+		status = add_copy(lists, SCHEMA_META, SCHEMA_META_STANDBY, record);
+	/* A salvage may have lost the record. */
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
+static Status
 add_budget(const ListBuilder *lists, const BudgetState *budget)
 {
 	const size_t head = sizeof(SCHEMA_META_BUDGET);
@@ -507,8 +533,8 @@ static Status
 build_small_buckets(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
 {
 	static Status (*const builders[])(const ListBuilder *lists) = {
-		list_members,  list_alarms,    list_authentication,
-		list_versions, list_positions, list_budgets};
+		list_members,   list_alarms,  list_authentication, list_versions,
+		list_positions, list_budgets, list_witness,        list_standby};
 	ListBuilder all = {.snapshot = snapshot, .arena = arena, .lists = lists};
 	Status status = RUSD_OK;
 

@@ -8,6 +8,7 @@
 #define RESTORE_RESTORE_H
 
 #include "backup/catalog/archive.h"
+#include "base/format/restored.h"
 #include "base/port/fs.h"
 #include "bootstrap/startup/startup.h"
 #include "etcdformat/bolt/read.h"
@@ -69,6 +70,8 @@ typedef struct RestorePlan
 	uint64_t base_index;    /* the founding entries follow this index */
 	uint32_t origin_salt;   /* distinguishes histories that begin with equal data */
 	uint64_t *origin;       /* if set, receives the origin of the new member (history/identity.h) */
+	/* Set by an automatic restore.  It is completed, and stored in the new member. */
+	RestoredRecord *automatic;
 } RestorePlan;
 
 /*

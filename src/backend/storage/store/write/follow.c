@@ -12,6 +12,7 @@
 #include "base/utils/log.h"
 #include "storage/store/import.h"
 #include "storage/store/lease.h"
+#include "storage/store/restored.h"
 
 /* ==== leases of the source ==== */
 
@@ -186,6 +187,21 @@ write_record(Store *store, const FollowRecord *record)
 {
 	return system_put(store, FOLLOW_RECORD_NAME, (Bytes){0},
 					  (Bytes){(const uint8_t *) record, sizeof(*record)});
+}
+
+Status
+store_export_standby(const Snapshot *snapshot, Arena *arena, Bytes *record)
+{
+	return system_read(snapshot, FOLLOW_RECORD_NAME, (Bytes){0}, arena, record);
+}
+
+Status
+store_import_standby(Store *store, Bytes record)
+{
+	if (record.length != sizeof(FollowRecord))
+		return RUSD_DAMAGED;
+	store->state.alarms |= ROOT_FOLLOWS;
+	return system_put(store, FOLLOW_RECORD_NAME, (Bytes){0}, record);
 }
 
 /* ---- start ---- */

@@ -67,7 +67,10 @@ pick_empty_member(StartFacts *f)
 	f->is_removed = is_auto && pick(2);
 	f->is_seed = !f->is_removed && pick(2);
 	f->has_unnamed_sign = pick(2);
-	f->archive = pick(ARCHIVE_RESTORABLE + 1);
+	f->archive = pick(f->is_seed && f->restores ? ARCHIVE_RESTORABLE + 1 : ARCHIVE_OWNED + 1);
+	/* Other members do not watch the owner. */
+	if (f->archive == ARCHIVE_OWNED && !(f->is_seed && f->restores))
+		f->archive = ARCHIVE_RESTORABLE;
 	f->archived_index = f->archive >= ARCHIVE_OCCUPIED ? pick(2) : 0;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
 	f->has_snapshot = f->call == LEADER_SILENT && pick(2); /* a called member can only join */
@@ -229,7 +232,7 @@ let_time_pass(StartFacts *f, StartDecision d)
 {
 	f->has_round = f->is_confirmed = true;
 	f->is_seed |= d.reason == REASON_WILL_BOOTSTRAP || d.reason == REASON_WILL_RESTORE;
-	if (f->archive == ARCHIVE_UNREAD)
+	if (f->archive == ARCHIVE_UNREAD || d.reason == REASON_OWNER_UNKNOWN)
 		f->archive = ARCHIVE_RESTORABLE;
 	if (f->call == LEADER_CALLS)
 		f->call = LEADER_INVITES;
@@ -261,6 +264,8 @@ follow_advice(StartFacts *f, StartDecision d)
 		f->forbids = false;
 	else if (d.reason == REASON_ARCHIVE_FAULT || d.reason == REASON_NO_BACKUP)
 		f->archive = ARCHIVE_RESTORABLE;
+	else if (d.reason == REASON_OWNER_ALIVE)
+		f->archive = ARCHIVE_WATCHED;
 	else if (d.reason == REASON_SIGN_BEFORE_RESTORE)
 	{
 		f->has_unnamed_sign = false;

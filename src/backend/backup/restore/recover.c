@@ -1,6 +1,6 @@
 /*
  * recover.c
- *	  Decides what --archive-remote means for a member without data, and restores the seed from it.
+ *	  Decides what the archives mean for a member without data, and restores the seed from one.
  *
  * Runs in the startup process's helper (startup/archivehelper.h).  Each attempt runs in a child, which
  * returns its memory, and may die of a full disk.
@@ -50,7 +50,7 @@
 #define RECOVER_DOWNLOAD DATADIR_RECOVERING "/archive"
 #define RECOVER_MEMBER DATADIR_RECOVERING "/member"
 
-/* The end of the newest history that has files.  It changes with every upload. */
+/* The end of the newest history that has files. */
 typedef struct ArchiveEnd
 {
 	uint32_t sequence;
@@ -61,10 +61,14 @@ typedef struct ArchiveEnd
 /* Shared with the child that builds the member. */
 typedef struct Recovery
 {
+	const Catalog *own; /* of --archive-remote, during a request; NULL without that flag */
+	OwnerWatch watch;
+	uint64_t last_restore_ns; /* of the newest marker that the watch has seen */
 	bool is_built;
 	ArchiveEnd end; /* before the download */
 	char members[DECLARED_BYTES];
 	char target[CATALOG_NAME_BYTES];
+	RestoredRecord record;
 	int64_t revision; /* of the built member */
 	char error[512];
 	uint32_t failures;
@@ -92,6 +96,9 @@ static bool
 recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
 {
 	*end = (ArchiveEnd){.count = 0};
+	/* A source may still be growing. */
+	if (catalog != recovery->own)
+		return true;
 	for (uint32_t i = catalog->history_count; i > 0 && end->count == 0; i--)
 	{
 		ArchivedFiles listed = {.count = 0};
@@ -120,7 +127,8 @@ recover_choose_target(Recovery *recovery, const Catalog *catalog)
 
 	(void) time_parse(config.restore_to_time, &target.wall_ms);
 	(void) catalog_target(target.revision, target.wall_ms, recovery->target);
-	if (target.revision == 0 && target.wall_ms == 0)
+	/* The markers in a source concern another cluster's targets. */
+	if ((target.revision == 0 && target.wall_ms == 0) || catalog != recovery->own)
 		return target;
 	set_ns = catalog_marker_ns(catalog, MARKER_TARGET, recovery->target);
 	if (catalog_restores(catalog, recovery->end.sequence, recovery->target).is_target_used)
@@ -163,6 +171,23 @@ recover_found(Recovery *recovery, RestorePlan *plan, InitialEntry entries[2])
 	return true;
 }
 
+static void
+recover_describe(Recovery *recovery, const Catalog *catalog, const char *history,
+				 RestoreTarget target)
+{
+	RestoredRecord *record = &recovery->record;
+
+	*record = (RestoredRecord){.target_revision = target.revision, .target_ms = target.wall_ms};
+	/* The replay corrects this, unless the archive ends with a backup. */
+	if (target.revision == 0 && target.wall_ms == 0)
+		record->reached_ms = recovery->end.stored_ns / 1000000;
+	(void) snprintf(record->source, sizeof(record->source), "%.200s/%.50s", catalog->storage->path,
+					history);
+	for (char *at = record->source; *at != '\0'; at++)
+		if (*at < ' ' || *at > '~' || *at == '"' || *at == '\\')
+			*at = '?';
+}
+
 static bool
 recover_write_member(Recovery *recovery, const RestorePlan *plan)
 {
@@ -193,9 +218,12 @@ recover_build(Recovery *recovery, const Catalog *catalog)
 	RestorePlan plan = {.archive = &archive,
 						.segment_bytes = sizing_segment_bytes(),
 						.bump = RECOVER_BUMP,
+						.automatic = &recovery->record,
 						.scratch = recover_path(RECOVER_MEMBER, member)};
-	CatalogRestores earlier = catalog_restores(catalog, recovery->end.sequence, recovery->target);
+	CatalogRestores earlier = {.revision = 0};
 
+	if (recovery->own != NULL)
+		earlier = catalog_restores(recovery->own, recovery->end.sequence, recovery->target);
 	log_info("restoring from the archive", LOG_TEXT("target", recovery->target));
 	if (earlier.has_later_start)
 		log_warn("an earlier restore has left no backup: any writes since then are lost",
@@ -208,6 +236,7 @@ recover_build(Recovery *recovery, const Catalog *catalog)
 	log_info("verified the backup", LOG_TEXT("directory", archive.history),
 			 LOG_TEXT("backup", archive.backup.name));
 	plan.file = archive.file;
+	recover_describe(recovery, catalog, archive.history, archive.target);
 	/* [restore-8] */
 	plan.bump_from = Max(archive.highest_revision, earlier.revision);
 	return recover_found(recovery, &plan, entries) && recover_write_member(recovery, &plan);
@@ -245,24 +274,20 @@ recover_build_in_child(Recovery *recovery, const Catalog *catalog, const char *m
 
 /* Sets *state, unless it fails.  A late upload or another list of members needs a new build. */
 static bool
-recover_install(Recovery *recovery, const Catalog *catalog, const char *members,
-				ArchiveState *state)
+recover_install(Recovery *recovery, const char *members, ArchiveState *state)
 {
-	ArchiveEnd end;
 	int result;
 
-	if (!recover_find_end(recovery, catalog, &end))
-		return false;
-	if (!recovery->is_built || memcmp(&end, &recovery->end, sizeof(end)) != 0 ||
-		strcmp(members, recovery->members) != 0)
+	if (!recovery->is_built || strcmp(members, recovery->members) != 0)
 	{
 		log_info("the archive or the members have changed during the restore: restarting it");
 		*state = ARCHIVE_RESTORABLE;
 		return true;
 	}
 	/* [restore-8] No client may see the revision before the archive has it. */
-	if (!catalog_put_restore(catalog, recovery->revision, recovery->target))
-		return recover_fail(recovery, "%s", catalog->storage->message);
+	if (recovery->own != NULL &&
+		!catalog_put_restore(recovery->own, recovery->revision, recovery->target))
+		return recover_fail(recovery, "%s", recovery->own->storage->message);
 	result = my_fs->rename(my_fs, RECOVER_MEMBER, DATADIR_RECOVERED);
 	if (result == 0)
 		result = my_fs->sync_dir(my_fs, ".");
@@ -284,7 +309,6 @@ recover_classify(const Catalog *catalog, ArchiveReply *reply)
 {
 	const char *text = "--archive-remote has backups or WAL of an earlier cluster, which "
 					   "--initial-cluster-state=auto with --restore-from-archive can restore";
-	uint64_t index;
 
 	reply->state = ARCHIVE_OCCUPIED;
 	if (catalog->history_count == 0 && catalog->has_other_token)
@@ -303,27 +327,74 @@ recover_classify(const Catalog *catalog, ArchiveReply *reply)
 		reply->state = ARCHIVE_EMPTY;
 		text = "--archive-remote has no backup";
 	}
-	else if (snapdb_examine(my_fs, &index) == SNAPDB_OWN)
-		text = "member/snap/db may be newer than --archive-remote (move that file out of the data "
-			   "directory, and restore it with rusdctl snapshot restore if it is)";
 	else
 		reply->state = ARCHIVE_RESTORABLE;
 	(void) snprintf(reply->text, sizeof(reply->text), "%s", text);
 }
 
 static void
+recover_report_unreadable(const char *flag, const Storage *storage, ArchiveReply *reply)
+{
+	reply->state = ARCHIVE_FAULTY;
+	(void) snprintf(reply->text, sizeof(reply->text),
+					"cannot read %.20s, whose bucket or directory must exist (%s)", flag,
+					storage->message);
+}
+
+/* [restore-20] Sets the reply unless the owner has stopped. */
+static bool
+recover_await_owner(Recovery *recovery, ArchiveReply *reply)
+{
+	uint64_t restore_ns = catalog_restores(recovery->own, 0, "").later_ns;
+	OwnerWatch *watch = &recovery->watch;
+
+	/* Another seed has just restored the archive, and needs time for its first heartbeat. */
+	if (restore_ns != recovery->last_restore_ns)
+		watch->since_ns = 0;
+	recovery->last_restore_ns = restore_ns;
+	if (!catalog_watch_owner(recovery->own, catalog_heartbeat_s((uint64_t) config.archive_timeout),
+							 watch))
+		recover_report_unreadable("--archive-remote", recovery->own->storage, reply);
+	else if (watch->state != OWNER_STOPPED)
+	{
+		reply->state = watch->state == OWNER_ALIVE ? ARCHIVE_OWNED : ARCHIVE_WATCHED;
+		reply->due_ns = watch->due_ns;
+	}
+	recovery->is_built &= watch->state == OWNER_STOPPED;
+	return watch->state == OWNER_STOPPED;
+}
+
+static void
 recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *request,
 			 ArchiveReply *reply)
 {
+	const char *flag = catalog == recovery->own ? "--archive-remote" : "--restore-source";
 	bool good = true;
 
+	if (snapdb_examine(my_fs, &(uint64_t){0}) == SNAPDB_OWN)
+	{
+		reply->state = ARCHIVE_OCCUPIED;
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"member/snap/db may be newer than %s (move that file out of the data "
+						"directory, and restore it with rusdctl snapshot restore if it is)",
+						flag);
+		return;
+	}
+	if (!config.restore_from_archive)
+		return;
+	(void) snprintf(reply->text, sizeof(reply->text), "%s", flag);
+	/* A build follows a look, and changes nothing until it is installed. */
+	if (catalog == recovery->own &&
+		(request->kind == ARCHIVE_INSTALL || (request->kind == ARCHIVE_LOOK && request->is_seed)) &&
+		!recover_await_owner(recovery, reply))
+		return;
 	if (request->kind == ARCHIVE_BUILD)
 	{
 		good = recover_build_in_child(recovery, catalog, request->members);
 		reply->state = ARCHIVE_BUILT;
 	}
 	else if (request->kind == ARCHIVE_INSTALL)
-		good = recover_install(recovery, catalog, request->members, &reply->state);
+		good = recover_install(recovery, request->members, &reply->state);
 	if (!good)
 	{
 		uint64_t pause_s =
@@ -339,9 +410,41 @@ recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *r
 	if (!good || clock_os.monotonic_ns(&clock_os) < recovery->retry_ns)
 	{
 		reply->state = ARCHIVE_FAULTY;
-		(void) snprintf(reply->text, sizeof(reply->text),
-						"could not restore --archive-remote: %.460s", recovery->error);
+		(void) snprintf(reply->text, sizeof(reply->text), "could not restore %s: %.460s", flag,
+						recovery->error);
 	}
+}
+
+/* [restore-21] */
+static void
+recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveReply *reply)
+{
+	Storage storage = storage_remote(config.rclone_program, config.restore_source);
+	Catalog catalog;
+	bool good = catalog_read(&catalog, &storage, NULL);
+
+	if (good && catalog.has_other_token)
+	{
+		catalog_free(&catalog);
+		good = catalog_read(&catalog, &storage, config.initial_cluster_token);
+	}
+	if (!good)
+		recover_report_unreadable("--restore-source", &storage, reply);
+	else if (catalog.history_count == 0 && (catalog.has_other_token || !catalog.has_files))
+	{
+		reply->state = ARCHIVE_FAULTY;
+		(void) snprintf(reply->text, sizeof(reply->text), "--restore-source has %s",
+						catalog.has_other_token
+							? "several clusters, none with this --initial-cluster-token (add the "
+							  "directory of one history to the path)"
+							: "no backup");
+	}
+	else
+	{
+		reply->state = ARCHIVE_RESTORABLE;
+		recover_step(recovery, &catalog, request, reply);
+	}
+	catalog_free(&catalog);
 }
 
 /* Sets reply->last_index, as described for recover_archived_index(). */
@@ -370,30 +473,76 @@ recover_compare(const Catalog *catalog, ArchiveReply *reply)
 	return good;
 }
 
-void
-recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
+/* Leaves the reply alone if --archive-dir has no backup or WAL part. */
+static void
+archive_dir_look(ArchiveReply *reply)
+{
+	Storage storage = storage_directory(config.archive_dir);
+	ArchivedFiles backups = {.from_index = UINT64_MAX};
+	char owner[PATH_MAX];
+
+	if (*config.archive_dir == '\0' || (access(config.archive_dir, F_OK) != 0 && errno == ENOENT))
+		return;
+	storage.skips_details = true;
+	(void) snprintf(owner, sizeof(owner), "%s/history-%016" PRIx64, config.archive_dir,
+					reply->history_id);
+	if (!archived_list(&storage, "", &backups))
+	{
+		reply->state = ARCHIVE_FAULTY;
+		(void) snprintf(
+			reply->text, sizeof(reply->text),
+			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
+			storage.message);
+	}
+	else if (backups.count > 0 || backups.last_index != 0)
+		*reply = (ArchiveReply){
+			.state = ARCHIVE_OCCUPIED,
+			.history_id = reply->history_id,
+			.last_index = backups.count > 0 && access(owner, F_OK) == 0 ? backups.last_index : 0,
+			.text = "--archive-dir has backups or WAL of an earlier cluster, which "
+					"rusdctl snapshot restore --archive can restore"};
+	free(backups.files);
+}
+
+static void
+recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 {
 	static Recovery *recovery;
 	Storage storage = storage_remote(config.rclone_program, config.archive_remote);
-	Catalog catalog;
+	Catalog catalog = {.history_count = 0};
 
 	if (recovery == NULL)
 		recovery = mmap(NULL, sizeof(*recovery), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 						-1, 0);
 	Check(recovery != MAP_FAILED);
-	if (catalog_read(&catalog, &storage, config.initial_cluster_token) &&
-		recover_compare(&catalog, reply))
-		recover_classify(&catalog, reply);
+	recovery->own = *config.archive_remote != '\0' ? &catalog : NULL;
+	if (recovery->own != NULL && (!catalog_read(&catalog, &storage, config.initial_cluster_token) ||
+								  !recover_compare(&catalog, reply)))
+	{
+		recovery->watch.since_ns = 0;
+		recover_report_unreadable("--archive-remote", &storage, reply);
+	}
+	/* A survivor is not compared with the source, and files of another token may be this cluster's. */
+	else if (*config.restore_source != '\0' && reply->history_id == 0 &&
+			 catalog.history_count == 0 && !catalog.has_other_token && !catalog.has_files)
+		recover_from_source(recovery, request, reply);
 	else
 	{
-		reply->state = ARCHIVE_FAULTY;
-		(void) snprintf(reply->text, sizeof(reply->text),
-						"cannot read --archive-remote, whose bucket or directory must exist (%s)",
-						storage.message);
+		recover_classify(&catalog, reply);
+		if (reply->state == ARCHIVE_RESTORABLE)
+			recover_step(recovery, &catalog, request, reply);
 	}
-	if (reply->state == ARCHIVE_RESTORABLE)
-		recover_step(recovery, &catalog, request, reply);
+	recovery->own = NULL;
 	catalog_free(&catalog);
+}
+
+void
+recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
+{
+	if (request->kind == ARCHIVE_LOOK_DIRECTORY)
+		archive_dir_look(reply);
+	else
+		recover_handle_remote(request, reply);
 }
 
 bool

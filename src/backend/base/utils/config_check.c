@@ -361,10 +361,22 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return true;
 }
 
+/* Parameters would appear in rclone's command line and in its error messages. */
+static bool
+check_remote(const char *flag, const char *path, char error[CONFIG_ERROR_SIZE])
+{
+	const char *remote = path + (*path == ':');
+
+	return remote[strcspn(remote, ",:/")] != ',' ||
+		   refuse(error,
+				  "--%s must not contain parameters: set them in rclone's environment variables or "
+				  "configuration file",
+				  flag);
+}
+
 static bool
 check_archive(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
-	const char *remote = of->archive_remote + (*of->archive_remote == ':');
 	bool has_command = *of->archive_command != '\0';
 	bool has_directory = *of->archive_dir != '\0';
 	bool has_remote = *of->archive_remote != '\0';
@@ -373,10 +385,8 @@ check_archive(const Config *of, char error[CONFIG_ERROR_SIZE])
 		return refuse(error, "--archive-command and --archive-dir are mutually exclusive");
 	if (has_remote && (has_command || has_directory))
 		return refuse(error, "--archive-remote excludes --archive-dir and --archive-command");
-	/* They would appear in rclone's command line and in its error messages. */
-	if (remote[strcspn(remote, ",:/")] == ',')
-		return refuse(error, "--archive-remote must not contain parameters: set them in rclone's "
-							 "environment variables or configuration file");
+	if (!check_remote("archive-remote", of->archive_remote, error))
+		return false;
 	if (of->backup_interval != 0 && !has_command && !has_directory && !has_remote)
 		return refuse(error, "--backup-interval needs --archive-dir or --archive-command, or "
 							 "--archive-remote");
@@ -386,17 +396,40 @@ check_archive(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return true;
 }
 
+/* Ignores final slashes. */
+static bool
+paths_are_equal(const char *a, const char *b)
+{
+	for (; *a != '\0' && *a == *b; a++)
+		b++;
+	return a[strspn(a, "/")] == '\0' && b[strspn(b, "/")] == '\0';
+}
+
+static bool
+check_restore_source(const Config *of, char error[CONFIG_ERROR_SIZE])
+{
+	if (!of->restore_from_archive)
+		return refuse(error, "--restore-source needs --restore-from-archive");
+	if (paths_are_equal(of->restore_source,
+						*of->archive_dir != '\0' ? of->archive_dir : of->archive_remote))
+		return refuse(error, "--restore-source is read-only, so it must differ from "
+							 "--archive-remote and --archive-dir");
+	return check_remote("restore-source", of->restore_source, error);
+}
+
 static bool
 check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
 	bool has_time = *of->restore_to_time != '\0';
+	bool has_source = *of->restore_source != '\0';
 	uint64_t wall_ms;
 
-	if (of->restore_from_archive &&
-		(*of->archive_remote == '\0' || strcmp(of->initial_cluster_state, "auto") != 0))
-		return refuse(
-			error,
-			"--restore-from-archive needs --archive-remote and --initial-cluster-state=auto");
+	if (has_source && !check_restore_source(of, error))
+		return false;
+	if (of->restore_from_archive && ((*of->archive_remote == '\0' && !has_source) ||
+									 strcmp(of->initial_cluster_state, "auto") != 0))
+		return refuse(error, "--restore-from-archive needs --archive-remote or --restore-source, "
+							 "and --initial-cluster-state=auto");
 	if ((has_time || of->restore_to_revision != 0) && !of->restore_from_archive)
 		return refuse(error,
 					  "--restore-to-time and --restore-to-revision need --restore-from-archive");

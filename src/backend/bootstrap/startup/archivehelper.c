@@ -14,7 +14,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/format/part.h"
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
@@ -27,6 +26,7 @@
 
 #define LOOK_AGAIN_NS UINT64_C(5000000000)
 
+static ArchiveHandler *archive_handler;
 static int helper_socket = -1;
 static bool helper_is_busy;
 static uint64_t helper_look_ns;
@@ -60,7 +60,9 @@ archive_helper_start(ArchiveHandler *handler)
 	pid_t pid;
 	int ends[2];
 
-	if (*config.archive_remote == '\0' || strcmp(config.initial_cluster_state, "existing") == 0)
+	archive_handler = handler;
+	if ((*config.archive_remote == '\0' && *config.restore_source == '\0') ||
+		strcmp(config.initial_cluster_state, "existing") == 0)
 		return;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
 		log_stop("could not create a socket pair", LOG_ERRNO(errno));
@@ -75,14 +77,15 @@ archive_helper_start(ArchiveHandler *handler)
 }
 
 static void
-archive_helper_ask(ArchiveRequestKind kind, const char *members, uint64_t history_id)
+archive_helper_ask(ArchiveRequestKind kind, const DeclaredList *list, uint64_t history_id)
 {
 	ArchiveRequest *request = LARGE_STATIC(ArchiveRequest);
 
 	Assert(!helper_is_busy);
 	request->kind = kind;
 	request->history_id = history_id;
-	(void) snprintf(request->members, sizeof(request->members), "%s", members);
+	(void) snprintf(request->members, sizeof(request->members), "%s", list->text);
+	request->is_seed = strcmp(list->members[0].name, config.name) == 0;
 	if (send(helper_socket, request, sizeof(*request), MSG_NOSIGNAL) != sizeof(*request))
 		log_stop("the restore process has exited");
 	helper_is_busy = true;
@@ -102,53 +105,9 @@ archive_helper_receive(int flags)
 		log_stop("the restore process has exited");
 	helper_is_busy = false;
 	helper_look_ns = clock_os.monotonic_ns(&clock_os) + LOOK_AGAIN_NS;
-}
-
-typedef struct ArchiveNames
-{
-	char owner[32]; /* the marker of the wanted history (archiver/owner.c) */
-	bool needs_all;
-	bool has_owner;
-	bool has_backup;
-	uint64_t last_index;
-} ArchiveNames;
-
-static bool
-archive_note_name(void *arg, int directory, const char *name)
-{
-	ArchiveNames *names = arg;
-	uint64_t first, last;
-	bool is_backup = backup_parse(name, &last);
-
-	(void) directory;
-	names->has_owner |= strcmp(name, names->owner) == 0;
-	names->has_backup |= is_backup;
-	if (is_backup || part_parse(name, &first, &last))
-		names->last_index = Max(names->last_index, last);
-	return names->needs_all || names->last_index == 0;
-}
-
-void
-archive_dir_look(ArchiveReply *reply)
-{
-	ArchiveNames names = {.needs_all = reply->history_id != 0};
-
-	(void) snprintf(names.owner, sizeof(names.owner), "history-%016" PRIx64, reply->history_id);
-	if (*config.archive_dir != '\0' &&
-		!fs_each(AT_FDCWD, config.archive_dir, archive_note_name, &names) &&
-		names.last_index == 0 && errno != ENOENT)
-	{
-		reply->state = ARCHIVE_FAULTY;
-		(void) snprintf(
-			reply->text, sizeof(reply->text),
-			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
-			strerror(errno));
-	}
-	else if (names.has_backup || names.last_index != 0)
-		*reply = (ArchiveReply){ARCHIVE_OCCUPIED, reply->history_id,
-								names.has_owner && names.has_backup ? names.last_index : 0,
-								"--archive-dir has backups or WAL of an earlier cluster, which "
-								"rusdctl snapshot restore --archive can restore"};
+	/* An extra look just before the deadline would delay the one that decides. */
+	if (helper_reply.due_ns != 0 && helper_reply.due_ns < helper_look_ns + LOOK_AGAIN_NS / 2)
+		helper_look_ns = helper_reply.due_ns;
 }
 
 void
@@ -162,12 +121,17 @@ archive_helper_look(Candidate *candidate, bool waits)
 						  .history_id = history_id};
 
 	if (helper_socket >= 0 && !helper_is_busy && (is_due || helper_reply.history_id != history_id))
-		archive_helper_ask(ARCHIVE_LOOK, "", history_id);
+		archive_helper_ask(ARCHIVE_LOOK, candidate->list, history_id);
 	if (helper_is_busy)
 		archive_helper_receive(waits ? 0 : MSG_DONTWAIT);
 	if (helper_reply.history_id == history_id)
 		reply = helper_reply;
-	archive_dir_look(&reply);
+	if (*config.archive_dir != '\0')
+		archive_handler(&(ArchiveRequest){.kind = ARCHIVE_LOOK_DIRECTORY}, &reply);
+	/* The advice for an occupied archive is an empty cluster, which a source rules out. */
+	if (reply.state == ARCHIVE_OCCUPIED && *config.restore_source != '\0' &&
+		newest == START_NO_PEER)
+		reply.state = ARCHIVE_FAULTY;
 	candidate->facts.archive = reply.state;
 	candidate->facts.archived_index = reply.last_index;
 	memcpy(candidate->archive_detail, reply.text, sizeof(reply.text));
@@ -179,11 +143,11 @@ archive_helper_restore(const DeclaredList *list)
 	if (helper_is_busy)
 		return false;
 	if (helper_reply.state == ARCHIVE_RESTORABLE)
-		archive_helper_ask(ARCHIVE_BUILD, list->text, 0);
+		archive_helper_ask(ARCHIVE_BUILD, list, 0);
 	else if (helper_reply.state == ARCHIVE_BUILT)
 	{
 		/* Waits, so that this member cannot join a cluster while the files move in. */
-		archive_helper_ask(ARCHIVE_INSTALL, list->text, 0);
+		archive_helper_ask(ARCHIVE_INSTALL, list, 0);
 		archive_helper_receive(0);
 	}
 	return archive_helper_has_restored();

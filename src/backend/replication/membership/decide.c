@@ -119,7 +119,8 @@ decide_alone(const StartFacts *f)
 	}
 	RULE(f->archive == ARCHIVE_UNREAD, READING);
 	RULE(f->archive == ARCHIVE_FAULTY, ARCHIVE_FAULT);
-	RULE(f->archive >= ARCHIVE_RESTORABLE && f->restores, RESTORE);
+	RULE(f->archive == ARCHIVE_OWNED, OWNER_ALIVE);
+	RULE(f->archive >= ARCHIVE_WATCHED && f->restores, RESTORE);
 	RULE(f->has_target, NO_BACKUP);
 	RULE(f->forbids, FORBIDDEN);
 	RULE(f->archive != ARCHIVE_EMPTY, ARCHIVE_IN_USE);
@@ -154,6 +155,7 @@ decide_among_empty(const StartFacts *f)
 	if (!f->is_seed || !overrides_signs(f))
 		PEER_RULE(listed_in(f, IS(HAS_SIGN)), PEER_SIGN);
 	PEER_RULE(listed_in(f, IS(UNDECIDED)), LOOKING);
+	RULE(restores && f->archive == ARCHIVE_WATCHED, OWNER_UNKNOWN);
 	if (f->is_seed && f->is_confirmed)
 		return own;
 	RULE(restores, WILL_RESTORE);

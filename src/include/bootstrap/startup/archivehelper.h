@@ -3,7 +3,7 @@
  *	  Lets a member without data look at --archive-remote, and restore it.
  *
  * The startup process is sandboxed and must keep probing, so a helper process does the work.
- * Without --archive-remote there is no helper, and the archive counts as empty.
+ * Without --archive-remote or --restore-source there is no helper, and the archive counts as empty.
  *
  * src/include/bootstrap/startup/archivehelper.h
  */
@@ -16,13 +16,15 @@
 typedef enum ArchiveRequestKind
 {
 	ARCHIVE_LOOK,
-	ARCHIVE_BUILD,  /* a member in DATADIR_RECOVERING */
-	ARCHIVE_INSTALL /* that member, if the archive has not changed */
+	ARCHIVE_LOOK_DIRECTORY, /* at --archive-dir, which the startup process may read itself */
+	ARCHIVE_BUILD,          /* a member in DATADIR_RECOVERING */
+	ARCHIVE_INSTALL         /* that member, if the archive has not changed */
 } ArchiveRequestKind;
 
 typedef struct ArchiveRequest
 {
 	ArchiveRequestKind kind;
+	bool is_seed;
 	uint64_t history_id;          /* of a survivor to compare the archive with, or 0 */
 	char members[DECLARED_BYTES]; /* the declared list of the restored cluster */
 } ArchiveRequest;
@@ -32,6 +34,7 @@ typedef struct ArchiveReply
 	ArchiveState state;
 	uint64_t history_id; /* as requested */
 	uint64_t last_index; /* of that history */
+	uint64_t due_ns;     /* when the wait for the owner ends, by the monotonic clock; or 0 */
 	char text[504];      /* the detail for a message */
 } ArchiveReply;
 
@@ -39,8 +42,6 @@ typedef struct ArchiveReply
 extern void archive_helper_start(ArchiveHandler *handler);
 /* Updates the facts about both kinds of archive.  Unless it `waits`, they come from a recent look. */
 extern void archive_helper_look(Candidate *candidate, bool waits);
-/* Reads --archive-dir.  Leaves the reply alone if that has no backup or WAL part. */
-extern void archive_dir_look(ArchiveReply *reply);
 /* Call it whenever the seed could bootstrap.  Returns true once the data directory has the member. */
 extern bool archive_helper_restore(const DeclaredList *list);
 extern bool archive_helper_has_restored(void);

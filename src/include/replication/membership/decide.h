@@ -67,6 +67,8 @@ typedef enum ArchiveState
 	ARCHIVE_UNREAD,
 	ARCHIVE_FAULTY,
 	ARCHIVE_OCCUPIED, /* by data that cannot be restored automatically */
+	ARCHIVE_OWNED,    /* by a running cluster; only a seed that would restore it finds out */
+	ARCHIVE_WATCHED,  /* restorable, unless its owner turns out to be running */
 	ARCHIVE_RESTORABLE,
 	ARCHIVE_BUILT,
 	ARCHIVE_INSTALLED
@@ -99,7 +101,7 @@ typedef struct StartFacts
 	bool is_seed;
 	bool forbids;          /* --allow-bootstrap=false */
 	bool restores;         /* --restore-from-archive */
-	bool has_target;       /* --restore-to-time or --restore-to-revision */
+	bool has_target;       /* --restore-to-time, --restore-to-revision or --restore-source */
 	bool is_removed;       /* the directory has the data of a removed member */
 	bool has_unnamed_sign; /* its source cannot be probed */
 	bool is_ordered;       /* to bootstrap or to force, and the order has not expired */

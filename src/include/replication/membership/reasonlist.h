@@ -55,9 +55,9 @@ START_REASON(SILENT, "silent", BLOCK, "A probe has no answer", "<member> does no
 START_REASON(HALF_JOINED, "half-joined", BLOCK, "Only a member without a complete store is left",
 	"<member> lost its cluster before it had a complete copy", "stop <member>, run rusdctl set-aside on that member, and start it again")
 START_REASON(PEER_FORBIDS, "peer-forbids", BLOCK, "A member's flags forbid an empty cluster",
-	"<member> has --allow-bootstrap=false or a recovery target", "restore a backup, or remove the flag to start an empty cluster")
+	"<member> has --allow-bootstrap=false or a recovery target, or cannot use its --restore-source", "restore a backup, or remove the flag to start an empty cluster")
 START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a restore that the seed cannot make",
-	"<member> has an archive to restore, but this member has none", "give all members the same --archive-remote and --restore-from-archive")
+	"<member> has an archive to restore, but this member has none", "give all members the same --archive-remote, --restore-source and --restore-from-archive")
 
 START_SECTION("The listed members, with `new`")
 START_REASON(RAN_BEFORE, "ran-before", REFUSE, "The cluster knows that this member has run",
@@ -95,16 +95,19 @@ START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has show
 	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster, before any member remove, and rejoin it" OR_BOOTSTRAP)
 START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is unknown or silent; if listed, for 10 s",
 	HAS_NO_DATA "but has seen an earlier cluster at a previous start, or in a leader's call, and <member> has not responded as empty since", CHECK_VOLUME ", or start that cluster and rejoin it" OR_BOOTSTRAP)
-START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote", "")
+START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote or --restore-source", "")
 START_REASON(ARCHIVE_FAULT, "archive-fault", REFUSE, "The archive is unreadable, or a restore has failed", HAS_NO_DATA "and <detail>", "correct the flags, or repair the archive")
+START_REASON(OWNER_ALIVE, "owner-alive", BLOCK, "The seed sees another cluster write to the archive", HAS_NO_DATA "but a running cluster is writing to --archive-remote",
+	"to clone it, name its archive in --restore-source and change --archive-remote; to join it, list its members; to replace it, stop it")
 START_REASON(NO_BACKUP, "no-backup", BLOCK, "A recovery target is set, but nothing can be restored",
 	"--restore-to-time or --restore-to-revision cannot be met, because <detail>", "correct --archive-remote and --initial-cluster-token, or remove the target")
 START_REASON(ARCHIVE_IN_USE, "archive-in-use", REFUSE, "The archive has data that is not to be restored", HAS_NO_DATA "but <detail>", CHECK_VOLUME OR_BOOTSTRAP)
 START_REASON(SNAP_DB, "snap-db", REFUSE, "An empty store's snapshot would replace what may be the last copy",
 	"this member has lost its data, but member/snap/db has a snapshot of it",
 	"move that file out of the data directory, then restore it with rusdctl snapshot restore, or start again for an empty cluster")
-START_REASON(WILL_RESTORE, "will-restore", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> is restoring --archive-remote", "")
-START_REASON(RESTORE, "restore", RESTORE, "The seed has a backup, and has found all members empty twice", "all members are empty: <seed> is restoring --archive-remote", "")
+START_REASON(OWNER_UNKNOWN, "owner-unknown", WAIT, "The seed has not yet seen the archive idle for three heartbeat periods", "all members are empty: checking that no cluster writes to --archive-remote before restoring it", "")
+START_REASON(WILL_RESTORE, "will-restore", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> is restoring <detail>", "")
+START_REASON(RESTORE, "restore", RESTORE, "The seed has a backup, and has found all members empty twice", "all members are empty: <seed> is restoring <detail>", "")
 START_REASON(WILL_BOOTSTRAP, "will-bootstrap", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> will bootstrap the cluster", "")
 START_REASON(BOOTSTRAP, "bootstrap", BOOTSTRAP, "No other row applies", "starting an empty cluster", "")
 

@@ -529,3 +529,27 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, instance: never, severity: warning}
             exp_annotations: {summary: "The archive of never is stale, or has no recent successful rehearsal", runbook: doc/alerts.md#rusdbackupunproven}
+
+  - interval: 1m
+    input_series:
+      - {series: 'rusd_restore_timestamp_seconds{job="kv", instance="m", source="s3:b/1", revision="7", reached="noon"}', values: '600x99'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="restored"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="restored-without-witness"}', values: '0x9 1x29 0x60'}
+      - {series: 'rusd_condition{job="kv", instance="m", condition="restore-target-unused"}', values: '0x9 1x29 0x60'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RusdRestored, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RusdRestored
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, source: "s3:b/1", revision: "7", reached: noon, severity: warning}
+            exp_annotations: {summary: "m was restored from s3:b/1, and lacks any writes after noon", runbook: doc/alerts.md#rusdrestored}
+      - {eval_time: 41m, alertname: RusdRestored, exp_alerts: []}
+      - {eval_time: 14m, alertname: RusdRestoreIncomplete, exp_alerts: []}
+      - eval_time: 15m
+        alertname: RusdRestoreIncomplete
+        exp_alerts:
+          - exp_labels: {job: kv, instance: m, condition: restored-without-witness, severity: warning}
+            exp_annotations: {summary: "m reports restored-without-witness", runbook: doc/alerts.md#rusdrestoreincomplete}
+          - exp_labels: {job: kv, instance: m, condition: restore-target-unused, severity: warning}
+            exp_annotations: {summary: "m reports restore-target-unused", runbook: doc/alerts.md#rusdrestoreincomplete}
+      - {eval_time: 30m, alertname: RusdMemberCondition, exp_alerts: []}

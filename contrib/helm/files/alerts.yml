@@ -180,7 +180,7 @@ groups:
         expr: >-
           rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*|peer-cannot-reconnect",
           condition!~"archive-.*|helper-failing|tls-reload-failed|security-setting-ignored|initial-cluster-stale",
-          condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
+          condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log|restore.*"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -256,6 +256,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is restarting repeatedly"
           runbook: doc/alerts.md#rusdrestarts
+
+      - alert: RusdRestored
+        expr: >-
+          rusd_restore_timestamp_seconds
+          and ignoring (source, revision, reached, condition) rusd_condition{condition="restored"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} was restored from {{ $labels.source }}, and lacks any writes after {{ $labels.reached }}"
+          runbook: doc/alerts.md#rusdrestored
+
+      - alert: RusdRestoreIncomplete
+        expr: rusd_condition{condition=~"restored-without-witness|restore-target-unused"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.condition }}"
+          runbook: doc/alerts.md#rusdrestoreincomplete
 
       - alert: RusdBackupUnproven
         expr: >-

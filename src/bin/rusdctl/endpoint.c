@@ -395,6 +395,18 @@ metric_of_file(const char *page, const char *name, RepairFile file)
 }
 
 static void
+print_restore(const char *metrics)
+{
+	const char *line = strstr(metrics, "\nrusd_restore_timestamp_seconds{");
+	char source[256], revision[24], reached[40];
+
+	if (line != NULL &&
+		sscanf(strchr(line, '{'), "{source=\"%255[^\"]\",revision=\"%23[0-9]\",reached=\"%39[^\"]",
+			   source, revision, reached) == 3)
+		printf("  Restored from %s, up to revision %s (%s).\n", source, revision, reached);
+}
+
+static void
 print_notices(const char *address, const char *metrics)
 {
 	static const struct
@@ -411,7 +423,11 @@ print_notices(const char *address, const char *metrics)
 
 	for (size_t i = 0; i < lengthof(conditions); i++)
 		if (conditions[i].effect == EFFECT_NOTICE && strstr(metrics, conditions[i].series) != NULL)
+		{
 			printf("Warning from %s: %s.\n", address, conditions[i].text);
+			if (i == CONDITION_RESTORED)
+				print_restore(metrics);
+		}
 }
 
 /* Repairs and notices are not Status errors, because clients would take those for a failure. */

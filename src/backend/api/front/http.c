@@ -18,6 +18,7 @@
 #include "front_int.h"
 #include "network/json/compose.h"
 #include "network/json/json.h"
+#include "storage/store/restored.h"
 #include "storage/wal/recovery.h"
 
 /* ==== --cors, --host-whitelist and clean paths ==== */
@@ -740,6 +741,7 @@ serve_metrics(HttpPage *page)
 		all.view_main = shared->snapshot.root.revision + 1;
 		if (measure_whole_range(rpc, &shared->snapshot, &all, &keys) == RUSD_OK)
 			store.keys = keys.count;
+		(void) store_read_restored(&shared->snapshot, &store.restored);
 	}
 	length = buffer == NULL ? 0 : metrics_text(rpc->shm, &store, buffer, size);
 	if (length >= size)

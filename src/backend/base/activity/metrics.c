@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/activity/figures.h"
@@ -512,6 +513,24 @@ add_history(MetricsPage *page, const Shm *shm)
 }
 
 static void
+add_restore(MetricsPage *page, const RestoredRecord *record)
+{
+	time_t seconds = (time_t) (record->reached_ms / 1000);
+	char reached[40] = "the last backup";
+	struct tm utc;
+
+	metrics_head(page, "rusd_restore_timestamp_seconds", "gauge",
+				 "When this cluster was restored automatically, or 0. The labels show from where, "
+				 "and up to which revision and time.");
+	if (seconds != 0 && gmtime_r(&seconds, &utc) != NULL)
+		(void) strftime(reached, sizeof(reached), "%Y-%m-%dT%H:%M:%SZ", &utc);
+	metrics_add(page, (double) record->restored_ms / 1000,
+				"rusd_restore_timestamp_seconds{source=\"%s\",revision=\"%" PRId64
+				"\",reached=\"%s\"}",
+				record->source, record->revision, record->restored_ms != 0 ? reached : "");
+}
+
+static void
 add_states(MetricsPage *page, const Shm *shm)
 {
 	static const char *const names[] = {
@@ -635,6 +654,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	add_certificates(page, shm->requests->certificates);
 	add_repairs(page, shm->repairs);
 	add_history(page, shm);
+	add_restore(page, &store->restored);
 	add_states(page, shm);
 	(void) link_see_witness(shm, clock_os.monotonic_ns(&clock_os), &witness);
 	metrics_gauge(

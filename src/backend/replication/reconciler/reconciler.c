@@ -25,6 +25,7 @@
 #include "replication/membership/reconcile.h"
 #include "replication/peer/probe.h"
 #include "replication/reconciler/reconciler.h"
+#include "restorenotice.h"
 #include "storage/wal/recovery.h"
 #include "survey.h"
 
@@ -447,6 +448,7 @@ reconciler_main(bool (*archived_index)(uint64_t history_id, uint64_t *index))
 			has_acted = carry_out_change(reconciler, &writer, &action);
 		else if (action.kind == RECONCILE_PROBE)
 			carry_out_probe(reconciler, &action);
+		restore_notices_update(&access, reconciler_now());
 		report_problem(reconciler->problem);
 		report_stale_list(reconciler);
 		survey_if_due(reconciler, &access, &writer, &voter_stays);

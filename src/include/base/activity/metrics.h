@@ -7,6 +7,7 @@
 #ifndef ACTIVITY_METRICS_H
 #define ACTIVITY_METRICS_H
 
+#include "base/format/restored.h"
 #include "base/ipc/area.h"
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
@@ -155,6 +156,7 @@ typedef struct MetricsOfStore
 	int64_t keys;                /* -1: not known now, because another state is being installed */
 	int64_t quota;
 	uint64_t quota_used;
+	RestoredRecord restored;
 } MetricsOfStore;
 
 /*

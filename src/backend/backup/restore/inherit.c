@@ -12,7 +12,7 @@
 #include "restore_int.h"
 #include "storage/store/restored.h"
 
-/* [restore-22] */
+/* [restore-15] */
 Status
 inherit_from_backup(Restore *restore)
 {
@@ -35,9 +35,7 @@ inherit_from_entry(Restore *restore, const WalRecordHeader *record, Status verdi
 	const uint8_t *payload = (const uint8_t *) (record + 1);
 	const void *body = payload + sizeof(EntryHeader);
 
-	if (record->kind == ENTRY_POINT && restore->plan->automatic != NULL)
-		restore->plan->automatic->reached_ms = ((const EntryPoint *) body)->wall_ms;
-	else if (record->kind == ENTRY_FOLLOW)
+	if (record->kind == ENTRY_FOLLOW)
 	{
 		restore->was_promoted |= ((const EntryFollow *) body)->action == FOLLOW_END;
 		if (verdict == RUSD_NOT_FOLLOWING)
@@ -71,6 +69,8 @@ inherit_finish(Restore *restore, Status replayed)
 	if (replayed != RUSD_OK)
 		return replayed;
 	record->restored_ms = Max(clock_os.wall_ns(&clock_os) / 1000000, 1);
+	if (restore->plan->archive->reached_ms != 0)
+		record->reached_ms = restore->plan->archive->reached_ms;
 	record->witness_id = restore->witness_id;
 	return store_import_restored(restore->store, record);
 }

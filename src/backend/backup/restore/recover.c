@@ -106,8 +106,7 @@ recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
 
 		end->sequence = catalog->histories[i - 1].sequence;
 		end->count = listed.count;
-		for (uint32_t k = 0; k < listed.count; k++)
-			end->stored_ns = Max(end->stored_ns, listed.files[k].stored_ns);
+		end->stored_ns = listed.stored_ns;
 		free(listed.files);
 		if (!good)
 			return recover_fail(recovery, "%s", catalog->storage->message);
@@ -341,7 +340,7 @@ recover_report_unreadable(const char *flag, const Storage *storage, ArchiveReply
 					storage->message);
 }
 
-/* [restore-20] Sets the reply unless the owner has stopped. */
+/* [restore-13] Sets the reply unless the owner has stopped. */
 static bool
 recover_await_owner(Recovery *recovery, ArchiveReply *reply)
 {
@@ -415,7 +414,7 @@ recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *r
 	}
 }
 
-/* [restore-21] */
+/* [restore-14] */
 static void
 recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveReply *reply)
 {
@@ -457,17 +456,13 @@ recover_compare(const Catalog *catalog, ArchiveReply *reply)
 	{
 		bool is_own = catalog->histories[i].id == reply->history_id, has_backup = false;
 		ArchivedFiles listed = {.count = 0};
-		uint64_t last = is_own ? 0 : UINT64_MAX;
 
 		is_reached |= is_own;
 		good = !is_reached || archived_list(catalog->storage, catalog->histories[i].name, &listed);
 		for (uint32_t k = 0; k < listed.count; k++)
-		{
 			has_backup |= listed.files[k].is_backup;
-			last = Max(last, listed.files[k].last_index);
-		}
 		if (has_backup)
-			reply->last_index = last;
+			reply->last_index = is_own ? listed.last_index : UINT64_MAX;
 		free(listed.files);
 	}
 	return good;

@@ -546,7 +546,7 @@ restore_content(Restore *restore)
 		status = store_forget_full(restore->store);
 	if (status != RUSD_OK)
 		return status;
-	/* [restore-22] */
+	/* [restore-15] */
 	if (plan->automatic != NULL && (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0)
 		return RUSD_OK;
 	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */

@@ -130,17 +130,17 @@ def wait_for_archive(release: Release, client: Writer) -> int:
 def all_volumes_lost() -> None:
     """Twice, because the restored cluster must archive too.  The IDs are like those that OpenShift assigns.
 
-    A third time with the default grace period, in which the old pods may pass their data to the new ones instead.
+    The second time has the default grace period, so a new pod starts while old ones still run.
     """
     with Namespace("all-lost") as space:
         release = Release(space)
         start_minio(space)
-        space.add_volumes(7)
+        space.add_volumes(4)
         space.secret("root", {"password": PASSWORD})
         release.install(*ARCHIVE, "auth.existingSecret=root", "serviceAccount.create=true", "networkPolicy.enabled=true",
                         "podSecurityContext.runAsUser=1000680000", "podSecurityContext.runAsGroup=0", "podSecurityContext.fsGroup=1000680000")
         release.settles(3)
-        for grace_period in (1, 1, -1):
+        for grace_period in (1, -1):
             with release.writer(3, "--password", PASSWORD) as client:
                 archived = wait_for_archive(release, client)
                 run_now(space, "rusd-verify", "rehearsal")
@@ -152,7 +152,7 @@ def all_volumes_lost() -> None:
                 lost, times = client.lost(release.ctl(0)), client.times()
                 check(not lost or (lost[0] > archived and lost == list(range(lost[0], lost[-1] + 1))), "only the last writes are lost: %s" % lost)
                 measured("window of the %d lost writes" % len(lost), times[lost[-1]] - times[lost[0] - 1] if lost else 0, goal=10)
-                check(revision(release) > before + 1000000000 or (grace_period < 0 and not lost), "the revision was raised")
+                check(revision(release) > before + 1000000000, "the revision was raised")
                 check_closed(release)
 
 

@@ -1,0 +1,128 @@
+"""Runs doc/bucket.md against MinIO, and tries wrong crypt passwords, with two versions of rclone.
+
+test/cluster/bucket.py
+"""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+
+import pytest
+
+from auto import AUTO, lose_volume, waits
+from node import PATIENCE, TOP, Node, free_ports, missing, wait_until
+
+pytestmark = pytest.mark.slow
+
+TOOLS = TOP + "/build/s3/bin/"      # from .ci/run
+
+
+class Shell:
+    """Keeps exported variables between scripts, and passes them to its node."""
+
+    def __init__(self, top, node):
+        self.top, self.node = top, node
+        self.environment = node.environment = {
+            "PATH": "%s:%s" % (top, os.environ["PATH"]), "HOME": str(top), "TMPDIR": str(top), "ETCDCTL_ENDPOINTS": node.endpoint,
+            "AWS_EC2_METADATA_DISABLED": "true", "AWS_CA_BUNDLE": "", "MC_UPDATE": "off"}
+
+    def link(self, program):
+        (self.top / os.path.basename(program)).symlink_to(os.path.abspath(shutil.which(program) or missing(program)))
+
+    def run(self, script):
+        ended = subprocess.run(["bash", "-euc", script + "\nenv -0 >exports"], cwd=self.top, env=self.environment, stdin=subprocess.DEVNULL,
+                               capture_output=True, text=True, timeout=4 * PATIENCE)
+        assert ended.returncode == 0, script + ended.stdout + ended.stderr
+        self.environment.update(pair.split("=", 1) for pair in (self.top / "exports").read_text().split("\0") if pair)
+        return ended.stdout
+
+
+@pytest.fixture(params=["rclone", TOOLS + "rclone"], ids=["system", "recent"])
+def shell(request, program, ctl):
+    with Node(program, start=False) as node:
+        node.name = "default"
+        made = Shell(pathlib.Path(tempfile.mkdtemp()), node)
+        made.link(request.param)
+        made.link(ctl)
+        yield made
+
+
+@pytest.fixture
+def minio(shell):
+    shell.link(TOOLS + "minio")
+    shell.link(TOOLS + "mc")
+    address, password = "127.0.0.1:%d" % free_ports(1)[0], os.urandom(12).hex()
+    shell.environment.update(ADMIN_USER="admin", ADMIN_PASSWORD=password)
+    settings = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": password, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
+                "MINIO_KMS_SECRET_KEY": "backup-key:" + base64.b64encode(os.urandom(32)).decode()}
+
+    def is_ready():
+        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/minio/health/cluster")
+            return connection.getresponse().status == 200
+
+    with subprocess.Popen(["minio", "server", "--quiet", "--address", address, shell.top / "s3"], env={**shell.environment, **settings}) as server:
+        try:
+            wait_until(is_ready, "MinIO is ready", every=0.2)
+            yield "http://" + address
+        finally:
+            server.kill()
+
+
+def refuses_wrong_password(shell, remote):
+    variable = "RCLONE_CONFIG_%s_PASSWORD" % remote.upper()
+    lose_volume(shell.node)
+    shell.run("export %s=$(rclone obscure wrong)" % variable)
+    shell.node.launch()
+    waits(shell.node, "cannot be decrypted")
+    shell.node.stop()
+    del shell.environment[variable]
+
+
+def test_page(shell, minio):
+    node = shell.node
+    text = pathlib.Path(TOP, "doc/bucket.md").read_text().replace("https://s3.example.com", minio)
+    text = re.sub("/etc/rusd|/var/tmp", str(shell.top), text).replace("/var/lib/rusd", node.data)
+    for machine, script in re.findall(r"^```sh *(\w*)\n(.*?)^```$", text, re.M | re.S):
+        if not machine:
+            shell.run(script)
+            continue
+        if node.process:
+            node.stop()
+        node.flags = shlex.split(script.replace("\\\n", ""))[1:]
+        node.start()
+    refuses_wrong_password(shell, "safe2")
+    stored = [json.loads(line) for line in shell.run("mc stat --json --recursive store/backups/shop/").splitlines()]
+    assert stored and all("aws:kms" in one["metadata"].values() and "." not in one["name"] for one in stored)
+    node.start()
+    assert shell.run("rusdctl get orders/ --prefix --print-value-only").split() == ["first", "second", "third"]
+
+    # The old archive is a source, even for a key that can only read.
+    lose_volume(node)
+    shell.run("""sed -i 's/, "s3:PutObject.*Upload"//' policy.json; mc admin policy create store shop policy.json""")
+    assert "AccessDenied" in shell.run("rclone touch --retries=1 --s3-no-check-bucket safe:probe 2>&1 || true")
+    node.flags = [AUTO, "--restore-from-archive", "--restore-source=safe:"]
+    node.start()
+    assert shell.run("rusdctl get orders/ --prefix --print-value-only").split() == ["first", "second"]
+
+
+def test_wrong_password_with_a_subpath(shell, minio):
+    """A wrong password turns a subpath into an unused prefix, which S3 lists as empty."""
+    path = "safe:site/shop"
+    shell.run("""export RCLONE_CONFIG=$PWD/rclone.conf
+        rclone config create s3 s3 provider=Minio endpoint=%s access_key_id=$ADMIN_USER secret_access_key=$ADMIN_PASSWORD
+        rclone config create safe crypt remote=s3:backups password=right
+        rclone mkdir s3:backups""" % minio)
+    shell.node.flags = [AUTO, "--restore-from-archive", "--archive-remote=" + path, "--archive-timeout=1s"]
+    shell.node.start()
+    shell.run("rusdctl put key kept; until rusdctl snapshot changes --archive-remote %s | grep kept; do sleep 2; done" % path)
+    refuses_wrong_password(shell, "safe")
+    shell.node.start()
+    assert shell.run("rusdctl get key").split() == ["key", "kept"]

@@ -5,23 +5,31 @@ test/operator/actions.py
 from __future__ import annotations
 
 import contextlib
+import copy
 import os
 import random
 import re
 import shutil
 import signal
 import subprocess
+import time
+from pathlib import Path
 
+import archives
 import invariants
+from bucket import REMOTE, files_in
 from copies import INTACT, ROTTEN, writes_in
 from machine import STARTED, Machine, Volume, Witness, encoded
 from node import PATIENCE
-from world import Follower, World
+from world import ARCHIVE_TIMEOUT_S, Follower, World
 
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
 SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
 MACHINE_ARGUMENTS = {"declare": 0, "move": 2, "update": 2}      # how many words name a machine, if not one
+SHORT_INTERVAL_S, SHORT_KEEP = 4, 3         # a backup schedule that a run outlasts
+CLOCK_OFFSETS_S = {"ahead": 3 * 86400, "behind": -3 * 86400}
+BUSY_STARTING = "all members are empty|reading --archive-remote|looking for the members"
 
 
 class Operator:
@@ -34,7 +42,9 @@ class Operator:
         verb, *words = step.split()
         world.note(step)
         invariants.observe(world)
-        if re.search("archive|audit", step) and "archive" not in world.setup:
+        if re.search("archive|audit|outlast|lifecycle|schedule", step) and "archive" not in world.setup:
+            return
+        if verb in ("stage", "key", "choose") and not world.bucket:
             return
         if "witness" in verb and "witness" not in world.setup:
             return
@@ -123,9 +133,28 @@ class Operator:
 
     def crash(self, machine: Machine) -> None:
         machine.crash()
+        if self.world.bucket:
+            self.world.bucket.await_uploads()
         if machine in self.world.launch_signs:
             invariants.observe(self.world)
             self.world.launch_signs.pop(machine, None)
+
+    def settle(self) -> None:
+        """Waits for an automatic restore."""
+        world = self.world
+
+        def is_busy() -> bool:
+            return bool(world.running()) and all(re.search(BUSY_STARTING, machine.conditions()) for machine in world.running())
+        world.watch(lambda: world.serving() or is_busy())
+        world.watch(lambda: not is_busy(), PATIENCE, archives.POLL_SECONDS)
+
+    def clock(self, machine: Machine, kind: str) -> None:
+        """It takes effect at the next start."""
+        machine.environment = {name: value for name, value in machine.environment.items() if name != "LD_PRELOAD"}
+        if kind != "right":
+            library = machine.environment["LD_PRELOAD"] = os.path.join(self.world.scratch, kind + ".so")
+            if not os.path.exists(library):
+                subprocess.run(["cc", "-shared", "-fPIC", "-DOFFSET_S=%d" % CLOCK_OFFSETS_S[kind], "-o", library, Path(__file__).with_name("wrongclock.c")], check=True)
 
     def finish_upgrade(self) -> None:
         self._ask_cluster("finish-upgrade")
@@ -158,7 +187,7 @@ class Operator:
     # ---- clients ----
 
     def write(self) -> list[invariants.Ack]:
-        self.world.watch(lambda: all(m.has_leader() for m in self.world.machines.values() if m.is_running))
+        self.world.watch(lambda: all(m.has_leader() for m in self.world.machines.values() if m.is_running and m is not self.world.staging))
         return invariants.write_everywhere(self.world)
 
     def flood(self) -> None:
@@ -201,6 +230,31 @@ class Operator:
             self.unmount(machine)
             os.rename(path, machine.data)
             machine.volume = volume
+
+    def copy_volumes(self) -> None:
+        """Stops the cluster, and takes a snapshot of each volume."""
+        world = self.world
+        for machine in world.production:
+            self.stop(machine)
+        world.copied_after = world.count
+        world.volume_copies = {m: (world.new_path("copied"), copy.copy(m.volume)) for m in world.production if not m.is_empty}
+        for machine, (path, _) in world.volume_copies.items():
+            subprocess.run(["cp", "-a", machine.data, path], check=True)
+
+    def revert_volumes(self) -> None:
+        """The abandoned volumes never return, because Raft cannot survive a rollback of only some members."""
+        world = self.world
+        if not world.volume_copies:
+            return
+        for machine in world.production:
+            self.unmount(machine)
+            machine.unmounted.clear()
+        for machine, (path, volume) in world.volume_copies.items():
+            subprocess.run(["cp", "-a", path, machine.data], check=True)
+            machine.volume = copy.copy(volume)
+        for number, write in world.acknowledged.items():
+            if number > world.copied_after and write.machine in world.production:
+                write.history = None
 
     def set_aside(self, machine: Machine) -> None:
         self.stop(machine)
@@ -329,37 +383,140 @@ class Operator:
 
     def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "") -> None:
         world, settings = self.world, machine.settings
-        origin = ["--archive", settings["archive-dir"]] if source == "archive" else [world.snapshot]
+        origin = [world.snapshot] if source != "archive" else world.bucket.flags if world.bucket else ["--archive", settings["archive-dir"]]
         if None in origin or machine.is_etcd:
             return
         cluster = {"initial-cluster": world.listed(names.split(",")), "initial-cluster-token": "restored-" + token}
         done = world.ctl([], "snapshot", "restore", *origin, "--data-dir", machine.data, "--name", settings["name"], "--initial-advertise-peer-urls",
                          machine.url, *("--%s=%s" % pair for pair in cluster.items()), *["--" + option] * bool(option), about=machine)
         if done.returncode == 0:
-            settings.update(cluster)
+            # The servers' token names the cluster in a bucket, so there it stays constant.
+            settings.update({"initial-cluster": cluster["initial-cluster"]} if world.bucket else cluster)
             machine.volume.may_fork = world.has_overridden = True
             if not machine.is_running:
                 invariants.check_restored(world, machine)
 
+    # ---- archives ----
+
     def archive(self, machine: Machine, name: str) -> None:
-        machine.settings["archive-dir"] = self.world.archive(name)
+        if not self.world.bucket:
+            machine.settings["archive-dir"] = self.world.archive(name)
 
     def unmount_archive(self) -> None:
+        if self.world.bucket:
+            self.world.bucket.offline.touch()
+            self.world.superseded.clear()
+            return
         path = self.world.production[0].settings["archive-dir"]
         if not os.path.exists(path + "-unmounted") and os.path.exists(path):
             os.rename(path, path + "-unmounted")
-            self.world.launch_signs = {m: [s for s in signs if s.peer] for m, signs in self.world.launch_signs.items()}
+            self.world.forget_archived()
 
     def remount_archive(self) -> None:
-        for path in {machine.settings["archive-dir"] for machine in self.world.production}:
-            with contextlib.suppress(FileNotFoundError):
-                os.rename(path + "-unmounted", path)
+        world = self.world
+        if not world.bucket:
+            for path in {machine.settings["archive-dir"] for machine in world.production}:
+                with contextlib.suppress(FileNotFoundError):
+                    os.rename(path + "-unmounted", path)
+                    world.note_archive_change()
+        elif world.bucket.offline.exists():
+            world.bucket.offline.unlink()
+            # Only now can the members notice an earlier change.
+            world.changed_at = world.changed_at and time.monotonic()
 
-    def audit(self) -> None:
-        for ack in self.write():
-            if ack.machine in self.world.production and not ack.machine.is_etcd:
-                invariants.check_archived(self.world, ack)
-                invariants.check_retention(self.world, ack.machine.running_settings["archive-dir"], ack.store[ack.number].revision)
+    def audit(self) -> list[Machine]:
+        world = self.world
+        acks = [ack for ack in self.write() if ack.machine in world.production and not ack.machine.is_etcd]
+        for ack in acks:
+            archives.check_catches_up(world, ack)
+        proven = archives.check_claims(world)
+        for ack in acks:
+            archives.check_retention(world, world.archive_of(ack.machine), ack.machine.archived_revision())
+        return proven
+
+    def spot_audit(self) -> None:
+        """Does not wait for the archive, so it meets claims that are being made."""
+        archives.check_claims(self.world)
+
+    def lifecycle(self, rule: str) -> None:
+        """Deletes files as a bucket's lifecycle rule or a cleanup job would."""
+        world, archive = self.world, self.world.archive_of(self.world.production[0])
+        invariants.check_survival(world, "although the operator has not deleted it")
+        with world.idle_archive():
+            files = world.bucket.files() if world.bucket else {name: Path(archive, name) for name in files_in(archive)}
+            backups, parts = (sorted(name for name in files if name.endswith(suffix)) for suffix in (".db", ".part"))
+            data, before = sorted(backups + parts), writes_in(archive)
+            for name in {"all": files, "backups": backups, "parts": parts, "oldest": data[:len(data) // 2], "one-part": parts[-2:-1]}[rule]:
+                world.note("    deleting " + name)
+                files[name].unlink(missing_ok=True)
+                if "/" in name:
+                    with contextlib.suppress(OSError):      # a bucket has no empty directories
+                        files[name].parent.rmdir()
+        world.forget_archived()
+        world.restorable.pop(archive, None)
+        world.has_broken_archive = True
+        invariants.give_up_last_copies(world, before)
+
+    def key(self, machine: Machine, key: str) -> None:
+        """It takes effect at once."""
+        if self.world.bucket.is_encrypted and machine.key != key:
+            machine.key, self.world.has_broken_archive = key, True
+            self.world.bucket.configure(machine.name, key)
+            self.world.note_archive_change()
+
+    def choose(self, directory: str) -> bool:
+        done = self.world.ctl([], "snapshot", "choose", *self.world.bucket.flags, directory)
+        self.world.note_archive_change()
+        return done.returncode == 0
+
+    def schedule(self, length: str) -> None:
+        """It takes effect at the next start."""
+        self.world.has_short_window |= length == "short"
+        for machine in self.world.production:
+            machine.settings.update({"backup-interval": "%ds" % SHORT_INTERVAL_S if length == "short" else "24h", "backup-keep": SHORT_KEEP})
+
+    def outlast(self) -> None:
+        """Overwrites and deletes keys until retention has removed a file that was archived meanwhile."""
+        world = self.world
+        machine = next((m for m in self.audit() if m in world.production and m.is_leader()), None)
+        if not machine or machine.running_settings["backup-interval"] == "24h":
+            return
+        earlier, seen, begun_at = files_in(world.archive_of(machine)), set(), {}
+
+        def has_expired() -> bool:
+            now, number = time.monotonic(), world.next_number()
+            if revision := machine.put(b"churn/%d" % (number % 3), b"%d" % number):
+                begun_at[revision] = now
+            machine.call("kv/deleterange", key=encoded(b"churn/%d" % (number % 5)))
+            files = files_in(world.archive_of(machine))
+            seen.update(files - earlier)
+            return bool(seen - files)
+        if world.watch(has_expired, 3 * SHORT_INTERVAL_S * SHORT_KEEP, 2 * ARCHIVE_TIMEOUT_S):
+            world.note("    retention has passed the first of %d writes" % len(begun_at))
+            archives.check_window(world, machine, begun_at, SHORT_INTERVAL_S * (SHORT_KEEP - 1))
+
+    def stage(self, kind: str) -> None:
+        """Installs a second cluster with production's flags: "empty", one that already has "data", or a "clone" as in the manual."""
+        world, staging = self.world, self.world.staging
+        self.unmount(staging)
+        owners = self.audit()
+        world.configure(staging)
+        staging.settings["initial-cluster-state"] = "auto"
+        if kind == "data":
+            self.start(staging)
+            world.watch(staging.history, PATIENCE)
+            self.stop(staging)
+        world.configure_archive(staging)
+        # Its own timeout sets how long it waits for the owner's heartbeat.
+        staging.settings.update({"restore-from-archive": True, "archive-timeout": "%ds" % (ARCHIVE_TIMEOUT_S * world.options.slowdown)})
+        if kind == "clone":
+            staging.settings = {name: value for name, value in staging.settings.items() if not name.startswith(("archive-", "backup-"))}
+            staging.settings["restore-source"] = REMOTE
+        self.start(staging)
+        world.watch(lambda: not staging.is_running or staging.archived_revision() or kind == "clone" and staging.has_leader() or
+                    "has no data" in staging.conditions() or staging.reports("archive-stopped|archive-failing"), PATIENCE, archives.POLL_SECONDS)
+        world.note("    staging: " + (staging.conditions().strip() if staging.is_running else staging.log()[-1]))
+        archives.check_not_usurped(world, owners)
 
     # ---- takeover ----
 

@@ -92,6 +92,24 @@ def new_archive(operator: Operator, machine: Machine, message: str) -> None:
             restart(operator, member)
 
 
+def keep_only(operator: Operator, machine: Machine) -> None:
+    """Stops every other cluster that uses the archive."""
+    world = operator.world
+    for other in [world.staging, *world.running()]:
+        if other is world.staging or other.history() not in (None, machine.history() or machine.volume.history):
+            operator.stop(other)
+
+
+def choose(operator: Operator, machine: Machine, message: str) -> None:
+    """Keeps this member's data.  Its server log names the directory."""
+    world = operator.world
+    named = re.findall(r'snapshot choose.*"directory":"([^"]+)"|"directory":"([^"]+)".*snapshot choose', "\n".join(machine.recent_log()))
+    if named and machine in world.production:
+        keep_only(operator, machine)
+        if operator.choose("".join(named[-1])) and machine.key == "right":
+            world.watch(lambda: not machine.reports("superseded|archive-stopped|archive-failing"), world.options.patience / 2, 0.5)
+
+
 def update_list(operator: Operator, machine: Machine, message: str) -> None:
     members = machine.members()
     names = [m.name for m in operator.world.production if m.url in members]
@@ -117,7 +135,7 @@ def remount(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def restore(operator: Operator, machine: Machine, message: str) -> None:
-    world, source = operator.world, "archive" if "restore --archive" in message else "snapshot"
+    world, source = operator.world, "archive" if re.search("restore --archive|--restore-from-archive can restore", message) else "snapshot"
     if world.snapshot or source == "archive":
         token, members = "advised%d" % world.next_number(), [world.machines[name] for name in world.intended]
         for member in members:
@@ -139,9 +157,10 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"rusdctl member declare(?! --clear)", lambda operator, *_: operator.declare(",".join(operator.world.intended))),
     (r"start (the other members|that cluster|all members)", start_all),
     (r"(new|another|empty) --archive-dir", new_archive),
+    (r"rusdctl snapshot choose", choose),
     (r"--initial-cluster lacks|update --initial-cluster", update_list),
     (r"run rusdctl undo-takeover", undo_takeover),
-    (r"restore a backup(?! only if)|snapshot restore --archive", restore),
+    (r"restore a backup(?! only if)|snapshot restore --archive|--restore-from-archive can restore", restore),
     (r"check that the volume is mounted", remount),
 ]
 
@@ -149,7 +168,7 @@ TABLE: list[tuple[str, Remedy]] = [
 def current_messages(world: World) -> Iterator[tuple[Machine, str]]:
     """Log lines count only until a server starts or a volume changes, which may outdate them.  A waiting member's condition supersedes its log."""
     for name, machine in world.machines.items():
-        if machine.process is not None and not machine.is_etcd:
+        if machine.process is not None and not machine.is_etcd and machine not in (world.staging, world.proof):
             lines = machine.log()[world.lines_read[name]:]
             world.lines_read[name] += len(lines)
             yield from ((machine, line) for line in machine.conditions().splitlines())

@@ -22,11 +22,12 @@ from collections.abc import Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import advice
+import archives
 import invariants
 import progress
 from actions import Operator
 from invariants import Violation
-from plan import Plan, generate
+from plan import Plan, generate, is_archive_seed
 from shrink import shrink
 from world import Options, World
 
@@ -46,7 +47,7 @@ class Outcome:
 
 def clear_environment() -> None:
     """Plans configure the servers, and rusdctl must give up on a dead cluster after its default timeouts."""
-    for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_"))]:
+    for name in [name for name in os.environ if name.startswith(("ETCD", "RUSDCTL_", "RCLONE_"))]:
         del os.environ[name]
 
 
@@ -55,7 +56,7 @@ def options_for(server: str, old: str | None, slowdown: int) -> Options:
 
 
 def plan_for(seed: int, options: Options) -> Plan:
-    return generate(seed, shutil.which("etcd") is not None, options.old_programs is not None)
+    return generate(seed, shutil.which("etcd") is not None, options.old_programs is not None, shutil.which("rclone") is not None)
 
 
 def perform(world: World, plan: Plan, done: list[str]) -> None:
@@ -73,7 +74,7 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
             operator.perform(step)
     invariants.check_survival(world, "although the operator has not deleted it")
     for archive in world.restorable:
-        invariants.check_retention(world, archive)
+        archives.check_retention(world, archive)
 
 
 def in_worker(options: Options, plan: Plan, keep: str | None) -> Outcome:
@@ -115,7 +116,8 @@ def run_all(pool: concurrent.futures.Executor, arguments: argparse.Namespace, op
         plans = iter([("replay", Plan.parse(arguments.replay))])
     else:
         first = random.SystemRandom().randrange(10**9) if arguments.first is None else arguments.first
-        seeds = itertools.count(first) if arguments.seconds else range(first, first + arguments.seeds)
+        seeds = (seed for seed in itertools.count(first) if is_archive_seed(seed) or not arguments.archives)
+        seeds = itertools.islice(seeds, None if arguments.seconds else arguments.seeds)
         plans = (("seed %d" % seed, plan_for(seed, options)) for seed in seeds)
     deadline, pending = time.monotonic() + (arguments.seconds or float("inf")), {}
     while True:
@@ -142,6 +144,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--first", type=int, help="the first seed (default: a random one)")
     parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, help="start seeds for this long instead")
+    parser.add_argument("--archives", action="store_true", help="run only the seeds that concentrate on archives")
     parser.add_argument("--replay", metavar="PLAN", help="run this plan, as a failure prints it")
     parser.add_argument("--slowdown", type=int, default=1, help="multiplies the election timeout and the operator's waits")
     parser.add_argument("--jobs", type=int, default=1, help="how many plans run at once")

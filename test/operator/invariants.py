@@ -4,23 +4,24 @@ test/operator/invariants.py
 """
 from __future__ import annotations
 
-import glob
+import datetime
 import itertools
+import json
 import os
 import re
-import shutil
 import subprocess
 import time
 from dataclasses import dataclass
 
 from copies import value_of, writes_in
-from machine import Item, Machine
+from machine import RECOVERED, Item, Machine
 from node import CRASH
 from world import Sign, World, Write
 
 BOOTSTRAP_MESSAGE = '"starting a new cluster"'
 ARCHIVED = r"^[\w-]+\.(part|db)$"
-POLL_SECONDS = 0.15
+RESTORE_MESSAGE = '"restored the archive"'
+HOLD_SECONDS = 8                # after this long, a starting member no longer waits for its bucket
 
 
 class Violation(Exception):
@@ -51,6 +52,8 @@ def note_signs(world: World, machine: Machine) -> None:
     signs = []
     if "archive-dir" in machine.settings:
         signs.append(Sign("the archive has data", writes_in(machine.settings["archive-dir"], ARCHIVED)))
+    if world.bucket:
+        signs.append(Sign("the archive has data", world.in_bucket))
     for peer in world.running():
         if peer.is_etcd or not peer.is_reachable or machine.certificate != "good" or not peer.responds():
             continue
@@ -80,6 +83,11 @@ def observe(world: World) -> None:
             machine.volume.signs = {sign.text: sign.writes for sign in lasting}
             machine.volume.may_fork |= not lasting and not machine.volume.may_only_join
             world.note("    %s has bootstrapped; signs: %s" % (machine.name, list(machine.volume.signs)))
+        elif any(RESTORE_MESSAGE in line for line in machine.recent_log()):
+            del world.launch_signs[machine]
+            machine.volume.may_fork |= not any(s.peer and s.peer.is_running and s.peer.launched_at < machine.launched_at for s in signs)
+            world.has_overridden = True
+            world.note("    %s has restored the archive" % machine.name)
     for history in histories.values():
         if history and history not in world.is_expected:
             world.is_expected[history] = any(m.volume.may_fork for m in world.production)
@@ -89,6 +97,8 @@ def observe(world: World) -> None:
             # A volume without a known history may be showing the one that it is about to leave.
             is_pending = os.path.exists(os.path.join(machine.stored, "force-new-cluster")) or "force-new-cluster" in machine.running_settings
             machine.volume.history, machine.volume.may_fork = history, is_pending
+        if history in world.superseded and machine.has_leader():
+            check_held(world, machine, history)
 
 
 # ---- checks of starts and stops ----
@@ -103,6 +113,22 @@ def check_started(world: World, members: list[Machine]) -> None:
         raise Violation("not-started", "not all members of the first cluster serve", True)
     if have_exited():
         raise Violation("not-started", "; ".join(have_exited()))
+
+
+def seconds_to_campaign(machine: Machine) -> float:
+    """From the end of WAL recovery.  It is 0 for a member that has not campaigned."""
+    lines = [next((line for line in machine.recent_log() if re.search(text, line)), None) for text in (RECOVERED, r"became \S*(candidate|leader)")]
+    if None in lines:
+        return 0
+    recovered, campaigned = (datetime.datetime.fromisoformat(json.loads(line)["ts"]) for line in lines)
+    return (campaigned - recovered).total_seconds()
+
+
+def check_held(world: World, machine: Machine, history: str) -> None:
+    """A superseded history has a leader, which only a slow bucket excuses."""
+    world.superseded.remove(history)
+    if all(seconds_to_campaign(member) < HOLD_SECONDS for member in world.production):
+        raise Violation("rolled-back", "%s serves after a full stop, although the bucket has a newer history" % machine.name)
 
 
 def check_exits(world: World, machine: Machine) -> None:
@@ -123,7 +149,7 @@ def check_survival(world: World, cause: str) -> None:
 
 def give_up_last_copies(world: World, deleted: set[int]) -> None:
     """Excuses deleted writes without a dependable copy.  A data file that is not served may be an unfinished transfer."""
-    kept = writes_in(world.storage, r"/wal/|^snapshot-\d+/|^archive-[^/]+/[\w-]+\.(part|db)$")
+    kept = writes_in(world.storage, r"/wal/|^snapshot-\d+/|^archive-[^/]+/([^/]+/)?[\w-]+\.(part|db)$")
     for machine in world.running():
         kept |= set(machine.store(serializable=True) or ())
     world.given_up |= deleted - kept
@@ -220,39 +246,7 @@ def check_not_split(world: World, first: Ack, second: Ack) -> None:
             raise Violation("split-brain", "%s and %s each acknowledge a write that the other lacks" % names, first.history != second.history)
 
 
-# ---- checks of the archive and the standby ----
-
-def check_archived(world: World, ack: Ack) -> None:
-    """Counts responses, not seconds, so that a starved member gets more time."""
-    archive = ack.machine.running_settings["archive-dir"]
-    polls = itertools.count()
-
-    def is_decided() -> bool:
-        if ack.number in writes_in(archive, ARCHIVED) or not ack.machine.is_ok():
-            return True
-        if next(polls) * POLL_SECONDS > world.options.patience:
-            raise Violation("unarchived", "%s keeps reporting ok, but write %d does not reach its archive" % (ack.machine.name, ack.number), True)
-        return False
-    world.watch(is_decided, 10 * world.options.patience)
-
-
-def check_retention(world: World, archive: str, revision: int | None = None) -> None:
-    """A run is far shorter than the recovery window, so a revision that was restorable stays so."""
-    def restores(wanted: int) -> bool:
-        target = os.path.join(world.scratch, "then")
-        shutil.rmtree(target, ignore_errors=True)
-        return world.ctl([], "snapshot", "restore", "--archive", archive, "--to-revision=%d" % wanted, "--data-dir", target,
-                         "--initial-cluster-token=then", "--initial-advertise-peer-urls", world.unused_url).returncode == 0
-
-    backups = set(glob.glob(archive + "/*.db"))
-    if archive not in world.restorable:
-        if revision and restores(revision):
-            world.restorable[archive] = revision, backups
-        return
-    revision, earlier = world.restorable[archive]
-    if os.path.isdir(archive) and not earlier <= backups and not restores(revision):
-        raise Violation("expired", "retention has deleted the backup that revision %d needs" % revision)
-
+# ---- checks of the standby ----
 
 def check_standby(world: World) -> None:
     """The second report from now on was computed after the source was read."""

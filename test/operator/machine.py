@@ -21,6 +21,8 @@ REQUEST_TIMEOUT = 3.0
 RECOVERED = "recovered the WAL"
 STARTED = RECOVERED + "|waiting to start"       # a member without a leader does not respond
 
+Keyspace = dict[bytes, tuple[bytes, int, int, int]]     # value, mod_revision, create_revision and version
+
 
 def encoded(data: bytes) -> str:
     return base64.b64encode(data).decode()
@@ -60,6 +62,8 @@ class Machine(Node):
         self.has_config_file = False
         self.members_file: str | None = None        # replaces --initial-cluster
         self.certificate = "good"                   # the kind in its files
+        self.key = "right"                          # for an encrypted bucket
+        self.was_compacted = False                  # the revision of the last call
         self.is_stopping = False
         self.volume = Volume()
         self.unmounted: list[tuple[str, Volume]] = []
@@ -159,6 +163,7 @@ class Machine(Node):
             status, text = self.request("/v3/auth/authenticate", {"name": "root", "password": PASSWORD})
             self.token = json.loads(text)["token"] if status == 200 else None
             status, text = self.request("/v3/" + method, body, self.token)
+        self.was_compacted = status != 200 and "has been compacted" in text
         return json.loads(text) if status == 200 else None
 
     def status(self) -> dict[str, Any]:
@@ -183,12 +188,20 @@ class Machine(Node):
         status, text = self.request("/conditions")
         return text if status == 200 else ""
 
+    def reports(self, names: str) -> bool:
+        """Whether it has a condition whose name matches the pattern."""
+        return bool(re.search(r'^rusd_condition\{condition="(%s)"\} 1' % names, self.request("/metrics")[1], re.M))
+
     def history(self) -> str | None:
         if self.is_etcd:
             return "etcd"
         cluster = self.status().get("header", {}).get("cluster_id")
         found = cluster and re.search(r'^rusd_history_info\{history_id="(\w\w+)"', self.request("/metrics")[1], re.M)
         return "%x/%s" % (int(cluster), found.group(1)) if found else None
+
+    def archived_revision(self) -> int:
+        found = re.search(r"^rusd_archive_revision (\S+)", self.request("/metrics")[1], re.M)
+        return int(float(found[1])) if found else 0
 
     def members(self) -> dict[str, dict[str, Any]]:
         """By peer URL."""
@@ -201,6 +214,11 @@ class Machine(Node):
 
     def accepts_anonymous_put(self) -> bool:
         return self.request("/v3/kv/put", {"key": encoded(b"anonymous")})[0] == 200
+
+    def keyspace(self, revision: int) -> Keyspace | None:
+        response = self.call("kv/range", key=encoded(b"\0"), range_end=encoded(b"\0"), revision=revision, serializable=True)
+        return response and {base64.b64decode(kv["key"]): (base64.b64decode(kv.get("value", "")), int(kv["mod_revision"]), int(kv["create_revision"]),
+                                                           int(kv["version"])) for kv in response.get("kvs", [])}
 
     def store(self, serializable: bool = False) -> dict[int, Item] | None:
         """The numbered writes that it serves."""

@@ -7,6 +7,7 @@ test/operator/mutant.py
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -36,6 +37,22 @@ class Mutant:
     def is_restart(self) -> bool:
         """The server log is the standard output."""
         return self.is_server and os.fstat(1).st_size > 0
+
+    def is_reverted(self) -> bool:
+        """Whether the volume has missed a start of its machine.  It must be called at each start."""
+        inside, outside = self.member.with_name(".start"), self.member.parent.with_suffix(".start")
+        has_missed = inside.exists() and inside.read_text() != outside.read_text()
+        inside.parent.mkdir(mode=0o700, exist_ok=True)
+        for path in inside, outside:
+            path.write_text(str(os.fstat(1).st_size))
+        return has_missed
+
+    def filter_listings(self, expression: str) -> None:
+        """The server sees the bucket's listings through sed."""
+        script, real = self.member.parent.with_suffix(".rclone"), shlex.quote(self.value("--rclone-program"))
+        script.write_text('#!/bin/sh\ntest "$1" = lsf || exec %s "$@"\n%s "$@" | sed -E %s\n' % (real, real, shlex.quote(expression)))
+        script.chmod(0o700)
+        self.argv.append("--rclone-program=%s" % script)
 
     # ---- mutations ----
 
@@ -103,6 +120,27 @@ class Mutant:
             for path in Path(self.value("--archive-dir")).iterdir():
                 if path.suffix in (".db", ".part"):
                     path.unlink()
+
+    def reverted_volume_drops_uploads(self) -> None:
+        """They succeed, but never reach the bucket."""
+        if self.is_server and self.is_reverted():
+            elsewhere = self.member.parent.with_name("dropped")
+            elsewhere.mkdir()
+            self.argv.append("--archive-remote=%s" % elsewhere)
+
+    def returning_volume_ignores_successor(self) -> None:
+        if self.is_server and self.is_reverted():
+            self.drop("--archive-")
+            self.drop("--backup-")
+            self.drop("--restore-from-archive")
+
+    def restore_ignores_owner(self) -> None:
+        if self.is_server and self.member.parent.name == "staging":
+            self.filter_listings("/;alive-/d")
+
+    def choice_does_nothing(self) -> None:
+        if "choose" in self.argv:
+            sys.exit(0)
 
     def follow_copies_nothing(self) -> None:
         """Like the real command, it reports progress periodically until SIGTERM."""

@@ -16,6 +16,8 @@ MACHINES = ["m1", "m2", "m3", "m4"]
 PASSWORD_SOURCES = ["variable", "file-variable", "flag", "config"]
 BAD_CERTIFICATES = ["other-ca", "expired", "other-host", "truncated"]
 STEPS = 36                      # no procedure begins after this many steps
+ARCHIVE_PROCEDURES = 3          # of an archive seed, whose steps take longer
+LIFECYCLE_RULES = ["all", "backups", "parts", "oldest", "one-part"]
 
 
 @dataclass
@@ -65,7 +67,7 @@ class Procedures:
         return str(self.count)
 
     def new_archive(self) -> list[str]:
-        return self.maybe(each("archive", self.members, self.fresh())) if "archive" in self.setup else []
+        return self.maybe(each("archive", self.members, self.fresh())) if self.setup.get("archive") == "yes" else []
 
     def by_hand(self, name: str) -> list[str]:
         add = self.chooser.choice([["add %s voter" % name, "start " + name], ["add %s learner" % name, "start " + name, "promote " + name]])
@@ -195,6 +197,49 @@ class Procedures:
     def upgrade(self) -> list[str]:
         return [step for name in self.shuffled() for step in ("stop " + name, "start " + name, "write")] + self.maybe(["finish-upgrade"])
 
+    # ---- procedures of the archive seeds ----
+
+    def full_restart(self) -> list[str]:
+        return [*self.halt(self.members), *each("start", self.shuffled())]
+
+    def come_back(self) -> list[str]:
+        if "auto-restore" in self.setup:
+            return [*each("start", self.shuffled()), "settle"]
+        return [*each("restore", self.members, "archive", self.fresh(), ",".join(self.members)), *self.new_archive(), *each("start", self.members)]
+
+    def lose_everything(self) -> list[str]:
+        return [*self.lose(self.members), *self.come_back()]
+
+    def mounts_return(self) -> list[str]:
+        return [*each("unmount", self.members), *self.come_back(), self.chooser.choice(["audit", "audit", "write"]),
+                *each("remount", self.members), *each("start", self.shuffled())]
+
+    def revert(self) -> list[str]:
+        meanwhile = self.chooser.choice([list, self.full_restart, self.outlast_retention, self.lose_everything])()
+        return ["copy-volumes", *each("start", self.members), "write", *meanwhile, "audit", "revert-volumes", *each("start", self.shuffled()),
+                *["write"] * self.chooser.choice([0, 1, 8])]
+
+    def outlast_retention(self) -> list[str]:
+        return ["schedule short", *self.full_restart(), "outlast", "spot-audit", "schedule long", *self.full_restart()]
+
+    def lifecycle_rule(self) -> list[str]:
+        return ["lifecycle " + self.chooser.choice(LIFECYCLE_RULES), *self.chooser.choice([list, list, self.full_restart, self.lose_everything])()]
+
+    def second_cluster(self) -> list[str]:
+        return ["stage " + self.chooser.choice(["empty", "empty", "data", "clone"]), "write", *self.maybe(["crash staging"])]
+
+    def second_cluster_during_outage(self) -> list[str]:
+        return [*self.halt(self.members), *self.second_cluster(), *each("start", self.members)]
+
+    def wrong_clock(self) -> list[str]:
+        names = self.chooser.choice([[self.one()], self.members])
+        return [*each("clock", names, self.chooser.choice(["ahead", "behind"])),
+                *self.chooser.choice([self.full_restart, self.lose_everything, self.outlast_retention])(), *self.maybe(each("clock", names, "right"))]
+
+    def wrong_key(self) -> list[str]:
+        names = self.chooser.choice([[self.one()], self.members])
+        return [*each("key", names, "wrong"), *self.chooser.choice([list, self.full_restart, self.lose_everything])(), "audit", *each("key", names, "right")]
+
 
 def choose_setup(chooser: random.Random, has_etcd: bool, has_old: bool) -> dict[str, str]:
     setup = {"members": chooser.choice("1333"), "state": chooser.choice(["auto", "auto", "new"])}
@@ -252,8 +297,35 @@ def interleave(chooser: random.Random, first: list[str], second: list[str]) -> l
     return first[:at] + second + first[at:]
 
 
-def generate(seed: int, has_etcd: bool, has_old: bool) -> Plan:
+def is_archive_seed(seed: int) -> bool:
+    return seed % 10 >= 7
+
+
+def generate_for_archive(chooser: random.Random, has_rclone: bool) -> Plan:
+    kind = chooser.choice(["yes", "bucket", "bucket", "crypt"])
+    setup = {"members": chooser.choice("113"), "state": "auto", "archive": kind if has_rclone else "yes"}
+    names = ["revert", "lifecycle_rule"] * 2 + ["lose_everything", "mounts_return", "outlast_retention", "wrong_clock", "archive_outage",
+                                                "power_failure", "force_by_flag"]
+    if setup["members"] == "3":
+        names += ["lose_volume", "lose_volumes", "long_outage"]
+    if setup["archive"] != "yes":
+        names += ["second_cluster", "second_cluster", "second_cluster_during_outage", "mounts_return"] + ["wrong_key"] * 5 * (kind == "crypt")
+        if chooser.random() < 0.8:
+            setup["auto-restore"] = "yes"
+    procedures, mistake_rate = Procedures(chooser, setup), chooser.choice([0, 0, 0.1])
+    recover = "recover " + ",".join(procedures.members)
+    steps = ["audit"]
+    for name in chooser.choices(names, k=ARCHIVE_PROCEDURES):
+        steps += with_mistakes(chooser, getattr(procedures, name)(), mistake_rate)
+        steps += chooser.choice([["audit"], ["audit"], ["write", "spot-audit"], ["write"]])
+        steps += chooser.choice([[], ["obey %d" % chooser.randrange(6), "write"], [recover]])
+    return Plan(setup, steps + [recover] * (steps[-1] != recover) + ["audit"])
+
+
+def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan:
     chooser = random.Random(seed)
+    if is_archive_seed(seed):
+        return generate_for_archive(chooser, has_rclone)
     setup = choose_setup(chooser, has_etcd, has_old)
     enabled = choose_procedures(chooser, setup)
     procedures = Procedures(chooser, setup)

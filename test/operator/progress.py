@@ -1,4 +1,4 @@
-"""The progress check: once the faults have ended and the operator has followed the advice, the cluster serves.
+"""The progress check: once the faults have ended and the operator has followed the advice, the cluster serves and archives.
 
 advice.obey() follows any advice, to find advice that does harm.  Here the operator tries all of it, mildest first.
 
@@ -10,8 +10,10 @@ import collections
 import os
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 import advice
+import archives
 import invariants
 from actions import Operator
 from copies import writes_in
@@ -99,19 +101,51 @@ def take_over(operator: Operator, machine: Machine, message: str) -> None:
     operator.take_over(machine)
 
 
+def choose_newest(operator: Operator, machine: Machine, message: str) -> None:
+    """No member has data, and the bucket has rival histories."""
+    if backups := [name for name in operator.world.bucket.files() if name.endswith(".db")]:
+        operator.choose(os.path.dirname(max(backups)))
+        advice.restart(operator, machine)
+
+
+def forget_earlier_cluster(operator: Operator, machine: Machine, message: str) -> None:
+    if not any(map(has_data, operator.world.running())):
+        operator.stop(machine)
+        for path in Path(machine.data).rglob("earlier-cluster"):
+            path.unlink()
+        operator.start(machine)
+
+
+def give_up_bucket(operator: Operator, machine: Machine, message: str) -> None:
+    """Only if the operator has broken it: a bucket that rusd alone has written must restore."""
+    world = operator.world
+    if world.bucket and world.has_broken_archive and not any(map(has_data, world.running())):
+        for member in world.running():
+            operator.stop(member)
+        os.rename(world.bucket.path, world.new_path("archive-broken"))
+        os.mkdir(world.bucket.path)
+        world.forget_archived()
+        world.restorable.clear()
+        start_members(operator)
+
+
 # Messages that match etcd's cannot name a command.  They get the manual's procedure.
 REMEDIES: list[tuple[str, advice.Remedy]] = [
     (r"--take-over-etcd", take_over),
     (r"--force-new-cluster is still set", advice.unflag),
+    (r"rusdctl snapshot choose\)", advice.choose),
+    (r"ran at the same time|began at the same time", choose_newest),
+    (r"remove its file earlier-cluster", forget_earlier_cluster),
     (r"--name|--initial-cluster(-token)?\b(?!-)|--members-file|does not respond|initial cluster", correct_flags),
     (r"volume", mount_volume),
     (r"rusdctl force-new-cluster|" + NO_LEADER, advice.force),
     (r"rusdctl undo-takeover", advice.undo_takeover),
     (r"in etcd|etcdctl member remove|(run|start) etcd|a takeover needs the data", remove_in_etcd),
-    (r"rusdctl snapshot restore|restore a backup", advice.restore),
+    (r"rusdctl snapshot restore|restore a backup|--restore-from-archive can restore", advice.restore),
     (r"rusdctl set-aside|permanently removed", advice.set_aside),
     (r"--allow-bootstrap|cannot fetch cluster info", start_anew),
     (r"rusdctl bootstrap", bootstrap),
+    (r"repair the archive", give_up_bucket),
 ]
 
 
@@ -134,8 +168,11 @@ def end_faults(operator: Operator) -> None:
     world = operator.world
     operator.perform("start-witness")
     operator.perform("remount-archive")
+    operator.stop(world.staging)
     for machine in world.production:
         operator.await_exit(machine)
+        if world.bucket:
+            operator.key(machine, "right")
         if machine.certificate != "good":
             operator.renew(machine, "good")
         if machine.program != world.server or machine not in members(world):
@@ -144,7 +181,7 @@ def end_faults(operator: Operator) -> None:
             operator.take_over(machine)
 
 
-def recover(operator: Operator, names: list[str]) -> None:
+def recover_service(operator: Operator) -> None:
     world = operator.world
     attempts: collections.Counter[tuple[advice.Remedy, Machine]] = collections.Counter()
 
@@ -160,11 +197,6 @@ def recover(operator: Operator, names: list[str]) -> None:
     def launches() -> list[float]:
         return [machine.launched_at for machine in world.production]
 
-    # A switchover has retired this cluster.
-    if world.has_switched:
-        return
-    world.intended = names
-    end_faults(operator)
     start_members(operator)
     world.watch(lambda: serves() or not world.running())
     while not serves():
@@ -183,3 +215,48 @@ def recover(operator: Operator, names: list[str]) -> None:
         if before != (launches(), world.accepted_commands, machine.settings):
             start_members(operator)
             world.watch(lambda: serves() or not world.running(), 3 * attempts[choice])
+
+
+def repair_archive(operator: Operator, machine: Machine) -> None:
+    """The archive conditions refer to the server log.  A restart ends the pause between two backups that replace lost files."""
+    log = "\n".join(machine.recent_log())
+    operator.world.note("    repairing the archive of %s: %s" % (machine.name, machine.conditions().strip()))
+    if "rusdctl snapshot choose" in log and machine.reports("archive-stopped|archive-failing"):
+        advice.choose(operator, machine, log)
+    elif re.search("(new|another|empty) --archive-dir|to start a new archive", log):
+        advice.new_archive(operator, machine, log)
+    elif operator.world.has_broken_archive and machine.reports("archive-behind"):
+        advice.restart(operator, machine)
+
+
+def recover_archive(operator: Operator) -> None:
+    world = operator.world
+
+    def is_current(machine: Machine, seconds: float) -> bool:
+        revision = machine.put(b"progress", b"")
+        return bool(revision) and world.watch(lambda: machine.archived_revision() >= revision and not machine.reports("archive-.*"),
+                                              seconds, archives.POLL_SECONDS) and machine in archives.check_claims(world)
+
+    # Advice may appear late, or take a while to work, so the waits grow.
+    for divisor in (16, 8, 4, 2, 1, 1):
+        if not world.watch(world.serving):
+            recover_service(operator)
+        for machine in sorted(world.serving(), key=Machine.is_leader)[-1:]:
+            advice.keep_only(operator, machine)
+            if is_current(machine, world.options.patience / divisor):
+                return
+            repair_archive(operator, machine)
+    raise invariants.Violation("unprotected", "the cluster serves, but no advice makes its archive current:" + "".join(
+        "\n%s: %s" % (machine.name, message.strip()) for machine, message in complaints(world)), True)
+
+
+def recover(operator: Operator, names: list[str]) -> None:
+    world = operator.world
+    # A switchover has retired this cluster.
+    if world.has_switched:
+        return
+    world.intended = names
+    end_faults(operator)
+    recover_service(operator)
+    if "archive" in world.setup:
+        recover_archive(operator)

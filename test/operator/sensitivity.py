@@ -21,6 +21,8 @@ pytestmark = [pytest.mark.long, pytest.mark.plain]
 HERE = Path(__file__).parent
 SLOWDOWN = 5
 PATIENCE = 6                    # for the mutants that a timeout catches
+BUCKET = "members=1 state=auto archive=bucket auto-restore=yes: "
+REVERT = "audit; copy-volumes; start m1; audit; revert-volumes; start m1; "
 ROWS = [
     ("lost", "set_aside_deletes", "members=1 state=new: set-aside m1"),
     ("forgotten", "restart_rolls_back", "members=1 state=new: stop m1; start m1; write; stop m1; start m1; write"),
@@ -35,6 +37,10 @@ ROWS = [
     ("open", "password_ignored", "members=1 state=new password=variable: write"),
     ("unarchived", "restart_ignores_archive", "members=1 state=new archive=yes: stop m1; start m1; audit"),
     ("expired", "restart_expires_backups", "members=1 state=new archive=yes: audit; audit; write; stop m1; start m1"),
+    ("unrestorable", "reverted_volume_drops_uploads", BUCKET + REVERT + "recover m1"),
+    ("rolled-back", "returning_volume_ignores_successor", BUCKET + "audit; unmount m1; recover m1; remount m1; start m1; write; recover m1"),
+    ("usurped", "restore_ignores_owner", BUCKET + "recover m1; stage empty"),
+    ("unprotected", "choice_does_nothing", BUCKET + REVERT + "recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
     ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
@@ -56,6 +62,8 @@ def test_every_check_has_a_mutation():
 def test_mutation(program, directory, kind, mutation, plan):
     if "from=etcd" in plan and not shutil.which("etcd"):
         missing("etcd")
+    if "archive=bucket" in plan and not shutil.which("rclone"):
+        missing("rclone")
     plan += "; write"           # a round of writes ignores a member that has no history ID yet
     fuzz.clear_environment()
     options = fuzz.options_for(program, None, SLOWDOWN)
@@ -68,7 +76,7 @@ def test_mutation(program, directory, kind, mutation, plan):
         script.chmod(0o700)
     Path(directory, "rusd_waldump").symlink_to(Path(options.programs, "rusd_waldump"))
     options.programs = str(directory)
-    if kind in ("unarchived", "not-started", "not-stopped", "stuck"):
+    if kind in ("unarchived", "not-started", "not-stopped", "stuck", "unprotected"):
         options.patience = PATIENCE
     outcome = fuzz.run(options, Plan.parse(plan), directory)
     check(outcome.violation, "the mutation was not caught: %s" % outcome.logs)

@@ -11,9 +11,11 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from typing import TypeVar
 
+from bucket import REMOTE, Bucket
 from copies import writes_in
-from machine import PASSWORD, Machine, Witness
+from machine import PASSWORD, Machine, Volume, Witness
 from node import PATIENCE, SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
 from plan import MACHINES
 from renewals import Certificates
@@ -21,6 +23,9 @@ from renewals import Certificates
 EXIT_USAGE = 128
 ELECTION_TIMEOUT_MS = 300
 SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that does not recover
+ARCHIVE_TIMEOUT_S = 1
+
+T = TypeVar("T")
 
 
 @dataclass
@@ -50,15 +55,20 @@ class World:
         self.witness = Witness(os.path.join(options.programs, "rusd_witness"), top, scheme)
         if self.certificates:
             self.witness.flags = ["--%s=%s" % pair for pair in self.certificates.install("witness", "good").items()]
-        self.machines = {name: Machine(name, self.server, top, scheme) for name in [*MACHINES, "lab", "standby"]}
+        self.machines = {name: Machine(name, self.server, top, scheme) for name in [*MACHINES, "lab", "standby", "staging", "proof"]}
         self.production = [self.machines[name] for name in MACHINES]
         self.lab, self.standby = self.machines["lab"], self.machines["standby"]
+        self.staging, self.proof = self.machines["staging"], self.machines["proof"]
+        self.proof.data = os.path.join(self.scratch, "proof")       # it must not count as a copy of any write
+        self.bucket = Bucket(self.archive("0"), self.scratch, setup["archive"] == "crypt") if setup.get("archive") in ("bucket", "crypt") else None
         self.unused_url = "%s://127.0.0.1:%d" % (scheme, free_ports(1)[0])
         self.began, self.count = time.monotonic(), 0
 
         self.intended = MACHINES[:int(setup["members"])]    # the last list that the operator declared
         self.last: Machine | None = None                    # of the previous step
         self.snapshot: str | None = None
+        self.volume_copies: dict[Machine, tuple[str, Volume]] = {}
+        self.copied_after = 0                               # the number of the last write that they can have
         self.follower: Follower | None = None
         self.messages: list[tuple[Machine | None, str]] = []    # command output that the operator has not acted on
         self.lines_read = dict.fromkeys(self.machines, 0)       # of each server log, by the operator
@@ -67,7 +77,14 @@ class World:
         self.given_up: set[int] = set()                     # writes whose last copy the operator deleted unprompted
         self.is_expected: dict[str, bool] = {}              # by history, in order of appearance
         self.launch_signs: dict[Machine, list[Sign]] = {}   # of empty machines that may yet bootstrap
-        self.restorable: dict[str, tuple[int, set[str]]] = {}   # by archive: a revision, and the backups at that time
+        self.restorable: dict[str, tuple[int, set[str]]] = {}   # by archive: a revision, and the files at that time
+        self.changed_at: float | None = None                # the last outside change to an archive
+        self.directories: set[str] = set()                  # of the bucket, at the last check
+        self.in_bucket: set[int] = set()                    # the writes that it was last seen to restore
+        self.owners: set[str] = set()                       # the histories that it was seen to restore
+        self.superseded: set[str] = set()                   # those that were stopped while it restored another
+        self.has_short_window = False                       # retention may have deleted files
+        self.has_broken_archive = False                     # by a lifecycle rule or a wrong key
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.has_rot = False
         self.has_switched = False                           # to the standby, or tried to
@@ -93,8 +110,6 @@ class World:
         machine.has_config_file = "config" in self.setup
         if "slow-transfer" in self.setup:
             machine.settings["snapshot-transfer-rate"] = 300000
-        if "archive" in self.setup:
-            machine.settings.update({"archive-dir": self.archive("0"), "archive-timeout": "1s", "backup-interval": "24h", "backup-keep": 2})
         if "password" in self.setup:
             path, source = os.path.join(self.top, "password"), self.setup["password"]
             with open(path, "w") as f:
@@ -103,6 +118,18 @@ class World:
             machine.flags = ["--root-password-file", path] * (source == "flag")
             if source == "config":
                 machine.settings["root-password-file"] = path
+        if "archive" in self.setup:
+            self.configure_archive(machine)
+
+    def configure_archive(self, machine: Machine) -> None:
+        machine.settings.update({"archive-timeout": "%ds" % ARCHIVE_TIMEOUT_S, "backup-interval": "24h", "backup-keep": 2})
+        if not self.bucket:
+            machine.settings["archive-dir"] = self.archive("0")
+            return
+        machine.settings.update({"archive-remote": REMOTE, "rclone-program": str(self.bucket.program)})
+        machine.environment = {**machine.environment, **self.bucket.configure(machine.name)}
+        if "auto-restore" in self.setup:
+            machine.settings["restore-from-archive"] = True
 
     def install_certificate(self, machine: Machine, kind: str) -> None:
         if self.certificates:
@@ -117,6 +144,22 @@ class World:
         path = os.path.join(self.storage, "archive-" + name)
         os.makedirs(path, exist_ok=True)
         return path
+
+    def archive_of(self, machine: Machine) -> str:
+        return self.bucket.path if self.bucket else (machine.running_settings or machine.settings)["archive-dir"]
+
+    def idle_archive(self) -> contextlib.AbstractContextManager[None]:
+        return self.bucket.idle() if self.bucket else contextlib.nullcontext()
+
+    def note_archive_change(self) -> None:
+        self.changed_at = time.monotonic()
+        self.owners, self.superseded = set(), set()
+
+    def forget_archived(self) -> None:
+        """The archive may no longer show what it had."""
+        self.note_archive_change()
+        self.in_bucket = set()
+        self.launch_signs = {m: [s for s in signs if s.peer] for m, signs in self.launch_signs.items()}
 
     def listed(self, names: Iterable[str]) -> str:
         """A machine that was given another member's volume has that member's name."""
@@ -139,22 +182,30 @@ class World:
     def serving(self) -> list[Machine]:
         return [machine for machine in self.running() if machine.has_leader()]
 
-    def watch(self, condition: Callable[[], object], seconds: float = SETTLE_SECONDS) -> bool:
+    def watch(self, condition: Callable[[], object], seconds: float = SETTLE_SECONDS, every: float = 0.15) -> bool:
         """Returns whether it has happened.  A verdict may depend on that only after options.patience."""
         with contextlib.suppress(Failure):
-            return bool(wait_until(condition, "", seconds * self.options.slowdown, every=0.15))
+            return bool(wait_until(condition, "", seconds * self.options.slowdown, every=every))
         return False
+
+    def obtain(self, request: Callable[[], T | None], what: str) -> T:
+        """For a request that can only time out."""
+        return wait_until(request, what, PATIENCE * self.options.slowdown)
 
     def ctl_argv(self, endpoints: list[Machine], *words: str) -> list[str]:
         login = ["--user=root:" + PASSWORD] * ("password" in self.setup and bool(endpoints))
         # Commands on directories get an endpoint too, so that nothing ever uses the default one.
         return [os.path.join(self.options.programs, "rusdctl"), "--endpoints=" + ",".join(m.endpoint for m in endpoints or [self.lab]), *login, *words]
 
+    def run_ctl(self, endpoints: list[Machine], *words: str, environment: dict[str, str] | None) -> subprocess.CompletedProcess[str]:
+        done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch, env={**os.environ, **(environment or {})})
+        self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
+        return done
+
     def ctl(self, endpoints: list[Machine], *words: str, about: Machine | None = None) -> subprocess.CompletedProcess[str]:
         """Runs rusdctl.  The operator keeps the output of a failure as advice."""
-        done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch)
-        self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
+        done = self.run_ctl(endpoints, *words, environment=self.bucket and self.bucket.configure("operator"))
         self.accepted_commands += done.returncode == 0
         if done.returncode not in (0, EXIT_USAGE):
             self.messages.append((about, done.stdout))
@@ -173,6 +224,8 @@ class World:
         for machine in self.machines.values():
             machine.crash()
         self.witness.stop(signal.SIGKILL)
+        if self.bucket:
+            self.bucket.await_uploads()
 
 
 @dataclass

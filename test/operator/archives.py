@@ -1,0 +1,214 @@
+"""The invariants of archives: what a member reports as archived is compared with a real restore.
+
+test/operator/archives.py
+"""
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import shutil
+import time
+from dataclasses import dataclass
+
+from bucket import REMOTE, files_in
+from copies import value_of
+from invariants import Ack, Violation
+from machine import Keyspace, Machine
+from node import SLOW_DISK
+from world import ARCHIVE_TIMEOUT_S, World
+
+POLL_SECONDS = 0.5
+# From "What counts as archived" in doc/backup.md.
+BUCKET_CHECK_TIMEOUTS = 12
+BUCKET_NOTICE_CHECKS, DIRECTORY_NOTICE_CHECKS = 5, 2
+
+
+@dataclass
+class Claim:
+    """A member's rusd_archive_revision, and its keys at that revision."""
+    machine: Machine
+    history: str
+    revision: int
+    keys: Keyspace
+    made_at: float
+
+
+def check_interval(world: World) -> float:
+    return ARCHIVE_TIMEOUT_S * (BUCKET_CHECK_TIMEOUTS if world.bucket else 1)
+
+
+def notice_seconds(world: World) -> float:
+    checks = BUCKET_NOTICE_CHECKS if world.bucket else DIRECTORY_NOTICE_CHECKS
+    return checks * check_interval(world) + world.options.patience * world.options.slowdown
+
+
+# ---- restoring ----
+
+def copy_archive(world: World, archive: str) -> str:
+    """A copy is consistent if no file has come or gone meanwhile."""
+    copy = os.path.join(world.scratch, "copy")
+    with world.idle_archive():
+        while True:
+            shutil.rmtree(copy, ignore_errors=True)
+            os.mkdir(copy)
+            names = files_in(archive)
+            for name in names:
+                os.makedirs(os.path.dirname(os.path.join(copy, name)), exist_ok=True)
+                with contextlib.suppress(FileNotFoundError):
+                    shutil.copy2(os.path.join(archive, name), os.path.join(copy, name))
+            if names == files_in(archive) == files_in(copy):
+                return copy
+
+
+def restore(world: World, copy: str, key: str, *target: str) -> str | None:
+    """Restores onto the machine "proof".  Returns the output of a failure."""
+    proof = world.proof
+    shutil.rmtree(proof.data, ignore_errors=True)
+    done = world.run_ctl([], "snapshot", "restore", *(["--archive-remote", REMOTE] if world.bucket else ["--archive", copy]), *target,
+                         "--data-dir", proof.data, "--name=proof", "--initial-cluster=proof=" + proof.url, "--initial-cluster-token=proof",
+                         "--initial-advertise-peer-urls", proof.url, environment=world.bucket and world.bucket.configure("proof", key, copy))
+    return "the restore fails: " + done.stdout.strip() if done.returncode != 0 else None
+
+
+def difference(world: World, claim: Claim) -> str | None:
+    proof = world.proof
+    status = world.obtain(proof.status, "the status of the restored server")
+    if int(status["header"]["revision"]) < claim.revision:
+        return "a restore ends at revision " + status["header"]["revision"]
+    keys, = world.obtain(lambda: [found] if (found := proof.keyspace(claim.revision)) is not None or proof.was_compacted else None, "the restored keys")
+    if keys is None:
+        return "a restore begins after that revision"
+    wrong = {key for key in keys.keys() | claim.keys.keys() if keys.get(key) != claim.keys.get(key)}
+    for number, write in world.acknowledged.items():
+        if write.history == claim.history and write.revision <= claim.revision:
+            key = b"w/%d" % number
+            if keys.get(key, ())[:2] != (value_of(number), write.revision):
+                wrong.add(key)
+    return "a restore differs in the keys " + b", ".join(sorted(wrong)).decode() if wrong else None
+
+
+def faults(world: World, copy: str, claims: list[Claim], *target: str) -> list[str | None]:
+    """Returns what is wrong with each claim.  Their members have the same key."""
+    if failure := restore(world, copy, claims[0].machine.key, *target):
+        return [failure] * len(claims)
+    world.proof.launch()
+    try:
+        if not world.watch(lambda: not world.proof.is_running or world.proof.has_leader(), SLOW_DISK) or not world.proof.is_running:
+            return ["the restored server does not start: " + "".join(world.proof.log()[-1:])] * len(claims)
+        return [difference(world, claim) for claim in claims]
+    finally:
+        world.proof.crash()
+
+
+# ---- claims ----
+
+def claim_of(machine: Machine) -> Claim | None:
+    made_at, history, revision = time.monotonic(), machine.history(), machine.archived_revision()
+    keys = machine.keyspace(revision) if history and revision else None
+    return Claim(machine, history, revision, keys, made_at) if keys is not None and history == machine.history() else None
+
+
+def note_proof(world: World, claim: Claim) -> None:
+    """Records what members that start later can find in the bucket."""
+    world.note("    revision %d of %s restores" % (claim.revision, claim.machine.name))
+    if not world.bucket or claim.machine.key != "right":
+        return
+    world.in_bucket = {int(key[2:]) for key in claim.keys if key.startswith(b"w/")}
+    world.owners.add(claim.history)
+    running = {machine.volume.history for machine in world.running()}
+    if None not in running and not world.bucket.offline.exists() and all(machine.key == "right" for machine in world.production):
+        world.superseded = world.owners - running - {claim.history}
+
+
+def note_rivals(world: World, copy: str) -> None:
+    """To the members, a new history in their bucket is an outside change."""
+    if world.bucket:
+        directories = {name for name in os.listdir(copy) if os.path.isdir(os.path.join(copy, name))}
+        if directories != world.directories and len(directories) > 1:
+            world.changed_at = time.monotonic()
+        world.directories = directories
+
+
+def check_claims(world: World) -> list[Machine]:
+    """Returns the members whose claim restores.  After an outside change, it waits until a false claim is withdrawn or has come true."""
+    def source(machine: Machine) -> tuple[str, str]:
+        return world.archive_of(machine), machine.key
+
+    proven: list[Machine] = []
+    pending = [m for m in [*world.running(), world.staging] if m.is_running and m.program == world.server]
+    while pending:
+        group = [machine for machine in pending if source(machine) == source(pending[0])]
+        pending = [machine for machine in pending if machine not in group]
+        archive = world.archive_of(group[0])
+        claims = [claim for claim in map(claim_of, group) if claim]
+        if not claims or os.path.exists(archive + "-unmounted"):
+            continue
+        copy = copy_archive(world, archive)
+        note_rivals(world, copy)
+        doubted = []
+        for claim, fault in zip(claims, faults(world, copy, claims)):
+            text = "%s reports revision %d as archived, but %s" % (claim.machine.name, claim.revision, fault)
+            if not fault:
+                proven.append(claim.machine)
+                note_proof(world, claim)
+            elif world.changed_at is None or claim.made_at > world.changed_at + notice_seconds(world):
+                raise Violation("unrestorable", text, world.changed_at is not None)
+            # A member cannot notice anything in a bucket that is offline.
+            elif not (world.bucket and world.bucket.offline.exists()):
+                world.note("    not noticed yet: " + text)
+                doubted.append(claim.machine)
+        pending += doubted
+        world.watch(lambda doubted=doubted: not any(m.archived_revision() for m in doubted), max(check_interval(world) / world.options.slowdown, 2), POLL_SECONDS)
+    return proven
+
+
+def check_catches_up(world: World, ack: Ack) -> None:
+    """Counts responses, not seconds, so that a starved member gets more time."""
+    machine, revision, polls = ack.machine, ack.store[ack.number].revision, itertools.count()
+
+    def is_decided() -> bool:
+        if machine.archived_revision() >= revision or not machine.is_ok():
+            return True
+        if next(polls) * POLL_SECONDS > world.options.patience + check_interval(world) * world.options.slowdown:
+            raise Violation("unarchived", "%s keeps reporting ok, but not revision %d as archived" % (machine.name, revision), True)
+        return False
+    world.watch(is_decided, 10 * world.options.patience, POLL_SECONDS)
+
+
+def check_not_usurped(world: World, owners: list[Machine]) -> None:
+    """`owners` were archiving when staging started, and nothing has happened to them."""
+    if world.staging.archived_revision() and any(machine.is_leader() and machine.key == "right" for machine in owners):
+        raise Violation("usurped", "staging has become the newest history of a bucket whose owner is running", True)
+
+
+# ---- retention ----
+
+def check_retention(world: World, archive: str, revision: int | None = None) -> None:
+    """With daily backups, a run is far shorter than the recovery window, so a revision that was restorable stays so."""
+    def restores(wanted: int) -> bool:
+        return not restore(world, copy_archive(world, archive), "right", "--to-revision=%d" % wanted)
+
+    if world.has_short_window:
+        return
+    files = files_in(archive)
+    if archive not in world.restorable:
+        if revision and restores(revision):
+            world.restorable[archive] = revision, files
+        return
+    revision, earlier = world.restorable[archive]
+    if os.path.isdir(archive) and not earlier <= files and not restores(revision):
+        raise Violation("expired", "retention has deleted the files that revision %d needs" % revision)
+
+
+def check_window(world: World, machine: Machine, begun_at: dict[int, float], seconds: float) -> None:
+    """The oldest of these revisions that is archived and within the recovery window restores."""
+    claim = claim_of(machine)
+    copy = copy_archive(world, world.archive_of(machine))
+    note_rivals(world, copy)
+    # A bucket's times have whole seconds.
+    within = [revision for revision, at in begun_at.items() if at > time.monotonic() - seconds + 1]
+    if claim and within and within[0] <= claim.revision and world.changed_at is None and (keys := machine.keyspace(within[0])):
+        claim.revision, claim.keys = within[0], keys
+        if fault := faults(world, copy, [claim], "--to-revision=%d" % claim.revision)[0]:
+            raise Violation("expired", "revision %d is within the recovery window, but %s" % (claim.revision, fault))

@@ -5,12 +5,13 @@ test/operator/seeds.py
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 
 import pytest
 
 import fuzz
-from node import check
+from node import check, missing
 from plan import Plan
 from tiers import seed_ranges
 
@@ -19,7 +20,7 @@ pytestmark = pytest.mark.plain
 SLOWDOWN = 5                    # these seeds share their core with other tests
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(1, slow=4, long=6))
+@pytest.mark.parametrize("seeds", seed_ranges(1, slow=4, long=9))
 def test_seed(program, directory, seeds):
     fuzz.clear_environment()
     options = fuzz.options_for(program, os.environ.get("OLD"), SLOWDOWN)
@@ -49,3 +50,19 @@ def test_fresh_seeds(program, directory, run_tap):
     old = ["--old", os.environ["OLD"]] if os.environ.get("OLD") else []
     run_tap(sys.executable, fuzz.__file__, "--server", program, *old, "--seconds", os.environ.get("SECONDS") or 3600,
             "--jobs", 3, "--shrink", 600, "--keep", directory)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("steps", [
+    "members=1 state=auto archive=crypt auto-restore=yes: audit; copy-volumes; start m1; audit; revert-volumes; start m1; audit; recover m1",
+    "members=1 state=auto archive=bucket auto-restore=yes: stage empty; crash staging; unmount m1; clock m1 behind; start m1; settle; audit; "
+    "remount m1; recover m1",
+    "members=1 state=auto archive=yes: schedule short; stop m1; start m1; outlast; lifecycle backups; spot-audit; recover m1"],
+    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion"])
+def test_archive_plan(program, directory, steps):
+    """Shorter than the archive seeds, which the long tier runs."""
+    if "archive=yes" not in steps and not shutil.which("rclone"):
+        missing("rclone")
+    fuzz.clear_environment()
+    outcome = fuzz.run(fuzz.options_for(program, None, SLOWDOWN), Plan.parse(steps), directory)
+    check(not outcome.violation, outcome.violation and outcome.report())

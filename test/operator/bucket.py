@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import json
 import os
 import shlex
 import subprocess
@@ -56,14 +57,11 @@ class Bucket:
 
     def files(self) -> dict[str, Path]:
         """By their names under the right key."""
-        stored = sorted(files_in(self.path))
-        names = stored
-        if self.is_encrypted and stored:
-            lines = subprocess.run(["rclone", "cryptdecode", REMOTE, *stored], env={**os.environ, **self.configure("operator")}, check=True,
-                                   capture_output=True, timeout=SLOW_DISK).stdout.decode(errors="replace")
-            decoded = dict(line.split(" \t ", 1) for line in lines.split("\n") if " \t " in line)
-            names = [decoded[name] for name in stored]
-        return {name: Path(self.path, file) for name, file in zip(names, stored) if name != "Failed to decrypt"}
+        if not self.is_encrypted:
+            return {name: Path(self.path, name) for name in files_in(self.path)}
+        listed = subprocess.run(["rclone", "lsjson", "-R", "--files-only", "--encrypted", REMOTE], env={**os.environ, **self.configure("operator")},
+                                check=True, capture_output=True, timeout=SLOW_DISK).stdout
+        return {entry["Path"]: Path(self.path, entry["EncryptedPath"]) for entry in json.loads(listed)}
 
 
 def files_in(archive: str) -> set[str]:

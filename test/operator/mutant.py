@@ -176,5 +176,6 @@ class Mutant:
 
 if __name__ == "__main__":
     mutant = Mutant(sys.argv[2:])
-    getattr(mutant, sys.argv[1])()
+    if "--name=proof" not in mutant.argv:       # the checks use the real programs
+        getattr(mutant, sys.argv[1])()
     os.execv(mutant.argv[0], mutant.argv)

@@ -204,6 +204,7 @@ def recover_service(operator: Operator) -> None:
         if not found:
             start_members(operator)
             if world.watch(lambda: serves() or untried(), world.options.patience):
+                world.watch(serves)         # a member that has just restored the archive has no leader yet
                 continue
             raise invariants.Violation("stuck", "no member serves, and no advice is left to follow:" + "".join(
                 "\n%s: %s" % (machine.name, message.strip()) for machine, message in complaints(world)), True)

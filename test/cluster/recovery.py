@@ -203,6 +203,16 @@ def test_lost_before_any_backup(site):
     waits(pods.seed, "records an earlier cluster")
 
 
+def test_only_a_heartbeat_is_visible(site, top):
+    pods = started(site, RESTORE)
+    wait_until(lambda: list(pods.archive.glob("alive-*")), "a heartbeat")
+    pods.lose_all()
+    for path in [*pods.histories(), *pods.archive.glob("begun-*")]:
+        path.rename(top / path.name)
+    pods.launch(pods.seed)
+    waits(pods.seed, "records an earlier cluster")
+
+
 def test_interrupted_installation_with_wal_dir(site, top):
     pods = started(site, RESTORE)
     pods.save(b"key-kept")

@@ -319,7 +319,9 @@ recover_classify(const Catalog *catalog, ArchiveReply *reply)
 	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
 		text = "--archive-remote records an earlier restore, but its backups are gone, as if the "
 			   "bucket was emptied";
-	else if (catalog->history_count == 0 && catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0)
+	/* After a deletion or a change of the crypt password, a heartbeat may be all that is visible. */
+	else if (catalog->history_count == 0 && (catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0 ||
+											 catalog_heartbeat(catalog, 0).stored_ns != 0))
 		text = "--archive-remote records an earlier cluster, but has no backup of it";
 	else if (catalog->history_count == 0)
 	{

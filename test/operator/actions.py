@@ -508,7 +508,7 @@ class Operator:
             self.stop(staging)
         world.configure_archive(staging)
         # Its own timeout sets how long it waits for the owner's heartbeat.
-        staging.settings.update({"restore-from-archive": True, "archive-timeout": "%ds" % (ARCHIVE_TIMEOUT_S * world.options.slowdown)})
+        staging.settings.update({"restore-from-archive": True, "archive-timeout": "%ds" % (2 * ARCHIVE_TIMEOUT_S * world.options.slowdown)})
         if kind == "clone":
             staging.settings = {name: value for name, value in staging.settings.items() if not name.startswith(("archive-", "backup-"))}
             staging.settings["restore-source"] = REMOTE

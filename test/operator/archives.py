@@ -11,11 +11,11 @@ import shutil
 import time
 from dataclasses import dataclass
 
-from bucket import REMOTE, files_in
+from bucket import KEYS, REMOTE, files_in
 from copies import value_of
 from invariants import Ack, Violation
 from machine import Keyspace, Machine
-from node import SLOW_DISK
+from node import PATIENCE, SLOW_DISK
 from world import ARCHIVE_TIMEOUT_S, World
 
 POLL_SECONDS = 0.5
@@ -90,9 +90,9 @@ def difference(world: World, claim: Claim) -> str | None:
     return "a restore differs in the keys " + b", ".join(sorted(wrong)).decode() if wrong else None
 
 
-def faults(world: World, copy: str, claims: list[Claim], *target: str) -> list[str | None]:
-    """Returns what is wrong with each claim.  Their members have the same key."""
-    if failure := restore(world, copy, claims[0].machine.key, *target):
+def faults(world: World, copy: str, key: str, claims: list[Claim], *target: str) -> list[str | None]:
+    """Returns what is wrong with each claim."""
+    if failure := restore(world, copy, key, *target):
         return [failure] * len(claims)
     world.proof.launch()
     try:
@@ -132,6 +132,14 @@ def note_rivals(world: World, copy: str) -> None:
         world.directories = directories
 
 
+def is_cut_off(world: World, copy: str, claim: Claim) -> bool:
+    """A member that cannot read its bucket keeps its last claim.  If a new password is the cause, that must hold under the previous one."""
+    if not world.bucket or not claim.machine.reports("archive-failing"):
+        return False
+    previous, = KEYS.keys() - {claim.machine.key}
+    return world.bucket.offline.exists() or world.bucket.is_encrypted and not faults(world, copy, previous, [claim])[0]
+
+
 def check_claims(world: World) -> list[Machine]:
     """Returns the members whose claim restores.  After an outside change, it waits until a false claim is withdrawn or has come true."""
     def source(machine: Machine) -> tuple[str, str]:
@@ -149,15 +157,16 @@ def check_claims(world: World) -> list[Machine]:
         copy = copy_archive(world, archive)
         note_rivals(world, copy)
         doubted = []
-        for claim, fault in zip(claims, faults(world, copy, claims)):
+        for claim, fault in zip(claims, faults(world, copy, group[0].key, claims)):
             text = "%s reports revision %d as archived, but %s" % (claim.machine.name, claim.revision, fault)
             if not fault:
                 proven.append(claim.machine)
                 note_proof(world, claim)
-            elif world.changed_at is None or claim.made_at > world.changed_at + notice_seconds(world):
-                raise Violation("unrestorable", text, world.changed_at is not None)
-            # A member cannot notice anything in a bucket that is offline.
-            elif not (world.bucket and world.bucket.offline.exists()):
+            elif world.changed_at is None:
+                raise Violation("unrestorable", text)
+            elif not is_cut_off(world, copy, claim):
+                if claim.made_at > world.changed_at + notice_seconds(world):
+                    raise Violation("unrestorable", text, True)
                 world.note("    not noticed yet: " + text)
                 doubted.append(claim.machine)
         pending += doubted
@@ -176,6 +185,10 @@ def check_catches_up(world: World, ack: Ack) -> None:
             raise Violation("unarchived", "%s keeps reporting ok, but not revision %d as archived" % (machine.name, revision), True)
         return False
     world.watch(is_decided, 10 * world.options.patience, POLL_SECONDS)
+    # On a busy machine, rclone is slow enough to raise archive-behind.  Going on now would leave no claim to check.
+    if world.bucket and not world.has_broken_archive:
+        world.watch(lambda: machine.archived_revision() >= revision or not machine.has_leader() or machine.reports("archive-stopped|archive-failing"),
+                    PATIENCE, POLL_SECONDS)
 
 
 def check_not_usurped(world: World, owners: list[Machine]) -> None:
@@ -212,5 +225,5 @@ def check_window(world: World, machine: Machine, begun_at: dict[int, float], sec
     within = [revision for revision, at in begun_at.items() if at > time.monotonic() - seconds + 1]
     if claim and within and within[0] <= claim.revision and world.changed_at is None and (keys := machine.keyspace(within[0])):
         claim.revision, claim.keys = within[0], keys
-        if fault := faults(world, copy, [claim], "--to-revision=%d" % claim.revision)[0]:
+        if fault := faults(world, copy, machine.key, [claim], "--to-revision=%d" % claim.revision)[0]:
             raise Violation("expired", "revision %d is within the recovery window, but %s" % (claim.revision, fault))

@@ -125,9 +125,9 @@ def seconds_to_campaign(machine: Machine) -> float:
 
 
 def check_held(world: World, machine: Machine, history: str) -> None:
-    """A superseded history has a leader, which only a slow bucket excuses."""
+    """A superseded history has a leader, which only forcing or a slow bucket excuses."""
     world.superseded.remove(history)
-    if all(seconds_to_campaign(member) < HOLD_SECONDS for member in world.production):
+    if not any(m.volume.may_fork for m in world.running()) and all(seconds_to_campaign(member) < HOLD_SECONDS for member in world.production):
         raise Violation("rolled-back", "%s serves after a full stop, although the bucket has a newer history" % machine.name)
 
 

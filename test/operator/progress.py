@@ -116,17 +116,29 @@ def forget_earlier_cluster(operator: Operator, machine: Machine, message: str) -
         operator.start(machine)
 
 
-def give_up_bucket(operator: Operator, machine: Machine, message: str) -> None:
-    """Only if the operator has broken it: a bucket that rusd alone has written must restore."""
-    world = operator.world
-    if world.bucket and world.has_broken_archive and not any(map(has_data, world.running())):
-        for member in world.running():
+def replace_bucket(operator: Operator) -> None:
+    """Only if the operator has broken it: a bucket that rusd alone has written must work."""
+    world, running = operator.world, operator.world.running()
+    if world.bucket and world.has_broken_archive:
+        for member in running:
             operator.stop(member)
         os.rename(world.bucket.path, world.new_path("archive-broken"))
         os.mkdir(world.bucket.path)
         world.forget_archived()
         world.restorable.clear()
-        start_members(operator)
+        for member in running:
+            operator.start(member)
+
+
+def give_up_bucket(operator: Operator, machine: Machine, message: str) -> None:
+    """The message may date from before the faults ended."""
+    world = operator.world
+    if not any(map(has_data, world.running())):
+        advice.restart(operator, machine)
+        operator.settle()
+        world.watch(lambda: not machine.is_running or machine.has_store() or "has no data" in machine.conditions(), world.options.patience / 4)
+        if "repair the archive" in (machine.conditions() if machine.is_running else "".join(machine.recent_log())):
+            replace_bucket(operator)
 
 
 # Messages that match etcd's cannot name a command.  They get the manual's procedure.
@@ -226,7 +238,9 @@ def repair_archive(operator: Operator, machine: Machine) -> None:
         advice.choose(operator, machine, log)
     elif re.search("(new|another|empty) --archive-dir|to start a new archive", log):
         advice.new_archive(operator, machine, log)
-    elif operator.world.has_broken_archive and machine.reports("archive-behind"):
+    elif "give a new password an empty location" in log and not operator.world.bucket.files():
+        replace_bucket(operator)
+    elif operator.world.has_broken_archive and machine.reports("archive-behind") and not machine.archived_revision():
         advice.restart(operator, machine)
 
 

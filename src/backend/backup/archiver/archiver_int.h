@@ -271,7 +271,10 @@ extern void sending_begin(Sending *sending, Destination place, const ArchiveQueu
 extern SendResult sending_poll(Sending *sending, uint64_t now_ns);
 /* Kills the child's process group. */
 extern void sending_stop(Sending *sending);
-extern void sending_read_position(MemberPosition *position);
+
+/* ---- position.c ---- */
+extern void archiver_read_identity(HistoryIdentity *identity);
+extern void archiver_read_position(MemberPosition *position);
 
 /* ---- schedule.c ---- */
 /* When to take backups, and to refresh member/snap/db.  Times are monotonic unless noted. */

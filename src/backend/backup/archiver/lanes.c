@@ -403,7 +403,7 @@ lanes_run(Archiver *archiver)
 	/* Reaps the children that sending_stop() has killed. */
 	while (!lanes_are_busy(archiver) && waitpid(-1, NULL, WNOHANG) > 0)
 		continue;
-	sending_read_position(&archiver->own);
+	archiver_read_position(&archiver->own);
 	if (archiver->own.has_leader)
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
 	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)

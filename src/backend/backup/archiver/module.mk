@@ -9,3 +9,4 @@ SERVER_OBJS += src/backend/backup/archiver/parts.o
 SERVER_OBJS += src/backend/backup/archiver/queue.o
 SERVER_OBJS += src/backend/backup/archiver/schedule.o
 SERVER_OBJS += src/backend/backup/archiver/sending.o
+SERVER_OBJS += src/backend/backup/archiver/position.o

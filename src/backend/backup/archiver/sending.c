@@ -7,7 +7,6 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -16,7 +15,6 @@
 #include <unistd.h>
 
 #include "archiver_int.h"
-#include "base/ipc/control.h"
 #include "base/ipc/process.h"
 #include "base/port/crc32c.h"
 #include "base/port/largestatic.h"
@@ -106,33 +104,6 @@ command_run(const char *command, const char *name)
 /* A packed backup can be this much larger on its way. */
 #define PACKED_RATIO_MAX 16
 
-/* Once the history is known, a read fails only while the applier is changing it. */
-static void
-sending_read_identity(HistoryIdentity *identity)
-{
-	while (!identity_read(my_shm, identity))
-		(void) sched_yield();
-}
-
-void
-sending_read_position(MemberPosition *position)
-{
-	uint64_t election_ns = (uint64_t) config.election_timeout * 1000000;
-	/* A stalled Raft process cannot tell that its leader is gone. */
-	bool is_fresh = shm_control_is_fresh(my_shm, archiver_now_ns(), election_ns);
-	ControlState control;
-	RootState root;
-
-	shm_root_read(my_shm, &root);
-	shm_control_read(my_shm, &control);
-	*position = (MemberPosition){.applied = {root.applied_index, root.applied_term},
-								 .revision = root.revision,
-								 .last_index = Max(control.last_index, root.applied_index),
-								 .election_term = control.term,
-								 .has_leader = is_fresh && control.leader_id != 0};
-	position->is_leader = position->has_leader && control.leader_id == control.member_id;
-}
-
 /* Returns a number that differs for a mount point and what is mounted there, or 0. */
 static uint64_t
 sending_directory_id(const char *path)
@@ -161,8 +132,8 @@ sending_describe(const Sending *sending, const ArchiveQueue *queue, Destination 
 	place->view = sending->view;
 	place->file = *sending->name != '\0' ? sending->name : NULL;
 	place->cluster_id = my_shm->recovered->cluster_id;
-	place->read_identity = sending_read_identity;
-	place->read_position = sending_read_position;
+	place->read_identity = archiver_read_identity;
+	place->read_position = archiver_read_position;
 	place->sent_index = unsent - Min(unsent, 1);
 	place->failures = sending->failures;
 	place->interval_ns = (uint64_t) config.backup_interval;

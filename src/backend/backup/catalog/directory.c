@@ -188,7 +188,7 @@ dir_put_file(Storage *storage, const char *directory, const char *name, int from
 				   ? PUT_STORED
 				   : PUT_FAILED;
 	else if (own.st_size != there.st_size ||
-			 !storage_get(storage, directory, name, 0, (uint64_t) own.st_size, dir_matches, &from))
+			 !dir_get(storage, directory, name, 0, (uint64_t) own.st_size, dir_matches, &from))
 		(void) storage_fail(storage, "a different file with this name exists");
 	/* An earlier attempt may have failed between the rename and the sync. */
 	else if (dir_sync(storage, directory))
@@ -237,8 +237,12 @@ dir_remove(Storage *storage, const char *directory, const char *names)
 Storage
 storage_directory(const char *path)
 {
-	static const StorageOps ops = {dir_list, dir_get,        dir_download,
-								   dir_put,  dir_put_stream, dir_remove};
+	static const StorageOps ops = {.list = dir_list,
+								   .get = dir_get,
+								   .download = dir_download,
+								   .put = dir_put,
+								   .put_stream = dir_put_stream,
+								   .remove = dir_remove};
 
 	return (Storage){.ops = &ops, .path = path};
 }

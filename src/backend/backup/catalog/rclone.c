@@ -435,8 +435,12 @@ rclone_remove(Storage *storage, const char *directory, const char *names)
 Storage
 storage_remote(const char *program, const char *path)
 {
-	static const StorageOps ops = {rclone_list, rclone_get,        rclone_download,
-								   rclone_put,  rclone_put_stream, rclone_remove};
+	static const StorageOps ops = {.list = rclone_list,
+								   .get = rclone_get,
+								   .download = rclone_download,
+								   .put = rclone_put,
+								   .put_stream = rclone_put_stream,
+								   .remove = rclone_remove};
 
 	return (Storage){.ops = &ops, .path = path, .program = program};
 }

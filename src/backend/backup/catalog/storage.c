@@ -6,80 +6,10 @@
  */
 #include "rusd.h"
 
-#include <stdarg.h>
-#include <unistd.h>
-
 #include "storage_int.h"
 
 /* A download fails after this many consecutive attempts without a new byte. */
 #define FRUITLESS_ATTEMPTS_MAX 3
-
-bool
-storage_fail(Storage *storage, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(storage->message, sizeof(storage->message), format, arguments);
-	va_end(arguments);
-	return false;
-}
-
-/* ---- streams ---- */
-
-ssize_t
-storage_read_from(void *file, uint8_t *data, size_t capacity)
-{
-	ssize_t got;
-
-	do
-		got = read(*(int *) file, data, capacity);
-	while (got < 0 && errno == EINTR);
-	return got;
-}
-
-bool
-storage_write_to(void *file, const uint8_t *data, size_t length)
-{
-	while (length > 0)
-	{
-		ssize_t written = write(*(int *) file, data, length);
-
-		if (written < 0 && errno != EINTR)
-			return false;
-		data += Max(written, 0);
-		length -= (size_t) Max(written, 0);
-	}
-	return true;
-}
-
-int64_t
-storage_pump(StorageSource *source, void *from, StorageSink *sink, void *to, uint64_t limit)
-{
-	uint8_t piece[32 * 1024];
-	uint64_t moved = 0;
-	ssize_t got;
-
-	while (moved < limit && (got = source(from, piece, Min(sizeof(piece), limit - moved))) != 0)
-	{
-		if (got < 0 || !sink(to, piece, (size_t) got))
-			return -1;
-		moved += (uint64_t) got;
-	}
-	return (int64_t) moved;
-}
-
-bool
-storage_fill(int file, uint64_t bytes, StorageSource *source, void *arg)
-{
-	int64_t moved = storage_pump(source, arg, storage_write_to, &file, bytes);
-
-	if (moved >= 0)
-		errno = ENODATA;
-	return moved == (int64_t) bytes;
-}
-
-/* ---- operations ---- */
 
 bool
 storage_list(Storage *storage, const char *directory, StorageVisitor *visit, void *arg)

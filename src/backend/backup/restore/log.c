@@ -22,17 +22,6 @@
 /* Other members do not need these entries: they get the state, which already has the effects. */
 
 Status
-restore_fail(const Restore *restore, Status status, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(restore->message, restore->message_size, format, arguments);
-	va_end(arguments);
-	return status;
-}
-
-Status
 restore_entry(Restore *restore, uint32_t kind, Bytes payload, Status *verdict)
 {
 	ApplyResult result;

@@ -7,6 +7,8 @@
 #ifndef RESTORE_INT_H
 #define RESTORE_INT_H
 
+#include <stdarg.h>
+
 #include "backup/restore/restore.h"
 #include "base/utils/units.h"
 #include "etcdformat/bolt/schema.h"
@@ -44,8 +46,17 @@ typedef struct Restore
 } Restore;
 
 /* Writes the reason for a failure into restore->message, and returns `status`. */
-extern Status restore_fail(const Restore *restore, Status status, const char *format, ...)
-	printf_like(3, 4);
+printf_like(3, 4) static inline Status
+	restore_fail(const Restore *restore, Status status, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(restore->message, restore->message_size, format, arguments);
+	va_end(arguments);
+	return status;
+}
+
 /*
  * Applies an entry with the index restore->index + 1.  *verdict is the result of the entry itself,
  * which may be an error even if the function returns RUSD_OK.

@@ -268,3 +268,37 @@ def test_command_that_does_not_copy(program, ctl, top, command):
         assert not node.logged("could not remove")
     with restored(archive, program) as copy:
         assert keys_of(copy) == [b"key"]
+
+
+def test_gap_is_closed_although_parts_always_wait(site):
+    pods = started(site)
+    pods.save(b"key-1")
+    staging = pathlib.Path(pods.seed.stored, "archive")
+    # Each upload lasts until another part is staged.
+    script = (pods.top / "rclone").read_text().replace("exec ", """case $call in *immutable*)
+    staged=$(ls %s/*.part); while test "$staged" = "$(ls %s/*.part)"; do sleep 0.1; done;; esac
+exec """ % (staging, staging))
+    (pods.top / "next").write_text(script)
+    (pods.top / "next").chmod(0o755)
+    (pods.top / "next").rename(pods.top / "rclone")
+    for path in pods.files(".part"):
+        path.unlink()
+    wait_until(lambda: pods.put(b"tick") and len(pods.files(".db")) > 1, "a backup closes the gap", every=0.2)
+    pods.seed.stop(signal.SIGKILL)
+
+
+@pytest.mark.parametrize("is_copy", [False, True], ids=["survivor", "copy"])
+def test_forced_member(site, is_copy):
+    """The wait for the previous owner would outlast the test."""
+    pods = started(site, count=2)
+    archived(pods.seed, pods.put(b"key"))
+    copy_volumes(pods)
+    if is_copy:
+        revert_volumes(pods)
+    pods.seed.flags += ["--force-new-cluster", "--archive-timeout=1m"]
+    pods.launch(pods.seed)
+    if is_copy:
+        raises(pods.seed, "archive-behind")
+        assert len(pods.histories()) == 1
+    else:
+        pods.backed_up(2)

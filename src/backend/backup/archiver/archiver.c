@@ -115,6 +115,12 @@ backlog_age_ns(Archiver *archiver, uint64_t now_ns)
 }
 
 static bool
+awaits_predecessor(const Archiver *archiver)
+{
+	return archiver->view.watch.since_ns != 0 && !archiver->view.is_located;
+}
+
+static bool
 is_behind(Archiver *archiver)
 {
 	uint64_t now_ns = archiver_now_ns();
@@ -124,6 +130,7 @@ is_behind(Archiver *archiver)
 
 	return backlog_age_ns(archiver, now_ns) > limit_ns ||
 		   schedule_is_pending(&archiver->schedule) || archiver->gap_checks > 1 ||
+		   (archiver->own.is_leader && awaits_predecessor(archiver)) ||
 		   (archiver->view.chain.has_gap && archiver->archived.index != 0) ||
 		   (archiver->lanes[LANE_BACKUP].pid != 0 &&
 			now_ns - archiver->lanes[LANE_BACKUP].began_ns > limit_ns) ||
@@ -228,7 +235,7 @@ can_drain(const Archiver *archiver)
 	const ArchiveQueue *queue = &archiver->queue;
 
 	if (archiver_is_held() || archiver->lanes[LANE_MAIN].failures > 0 ||
-		(archiver->view.watch.since_ns != 0 && !archiver->view.is_located))
+		awaits_predecessor(archiver))
 		return false;
 	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
 		   (queue->part_count > 0 && (!lanes_await_backup(archiver) || archiver->outdated_ns != 0));

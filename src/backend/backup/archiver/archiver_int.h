@@ -173,7 +173,7 @@ typedef struct ArchiveView
 {
 	Chain chain;
 	uint64_t pause_ns;     /* after SEND_UNDECIDED */
-	uint64_t directory_id; /* tells an emptied --archive-dir from an empty mount point */
+	uint64_t directory_id; /* of --archive-dir, or else of archive/ */
 
 	/* The rest is for --archive-remote. */
 	CatalogHistory history;   /* the name is "" in a flat archive */
@@ -215,6 +215,7 @@ typedef struct Destination
 	uint32_t failures;      /* of the attempts just before this one */
 	bool was_claimed;       /* see archive_claim_load() */
 	bool is_same_directory; /* as at that time */
+	uint64_t forced_from;   /* the history that this very data directory archived before, or 0 */
 	bool is_held;           /* this member does not campaign yet [archive-15] */
 	bool defers;            /* it leaves uploads to another member */
 	bool is_wanted;         /* the backup closes a gap */
@@ -285,6 +286,7 @@ typedef struct Schedule
 	uint64_t backup_ns;    /* of the last backup, by the wall clock, or BACKUP_IS_REQUESTED */
 	uint64_t since_ns;     /* the same, or when this process began */
 	bool has_taken_backup; /* since this process began */
+	bool copies_succeed;   /* since the last request */
 	bool is_taking;
 	bool is_wanted; /* the staged backup closes a gap in the archive */
 	uint64_t backup_at_ns;

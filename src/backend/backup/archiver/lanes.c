@@ -25,7 +25,8 @@
 #define FOLLOWER_DELAY_NS (2 * NS_PER_S)
 /* A copy takes no further part beyond this size, and a follower defers no more. */
 #define BATCH_BYTES (UINT64_C(64) << 20)
-/* The least time between two backups that replace lost files, if --backup-interval is not less. */
+/* The pause between backups that replace lost files grows to these limits, or --backup-interval. */
+#define FIRST_REPAIR_NS (60 * NS_PER_S)
 #define REMOTE_REPAIR_NS (600 * NS_PER_S)
 #define DIRECTORY_REPAIR_NS (24 * 3600 * NS_PER_S)
 /* A member campaigns once the archive has failed this often [archive-15]. */
@@ -190,7 +191,7 @@ count_parts_to_send(Archiver *archiver, uint64_t now_ns)
 		return 0;
 	if (*config.archive_command != '\0')
 		return 1;
-	/* A requested backup waits for an empty queue. */
+	/* A requested backup waits for a successful copy. */
 	if (is_remote_follower(archiver) && queue->part_bytes < BATCH_BYTES &&
 		queue->part_count < BATCH_PARTS_MAX && !schedule_is_pending(&archiver->schedule))
 	{
@@ -249,15 +250,27 @@ choose_job(Archiver *archiver, Lane lane, uint64_t history_id, uint64_t now_ns)
 
 /* ---- what comes of it ---- */
 
-/*
- * Another member may be about to fill a gap, so only one that two checks have seen counts.  A job
- * that keeps moving files off site must not cause a backup each time.
- */
+/* A job that keeps moving files off site must not cause a backup each time. */
+static void
+delay_next_repair(Archiver *archiver, uint64_t now_ns)
+{
+	uint64_t limit_ns = archiver_is_remote() ? REMOTE_REPAIR_NS : DIRECTORY_REPAIR_NS;
+	uint64_t pause_ns = Max(4 * archiver->repair_pause_ns, FIRST_REPAIR_NS);
+
+	if (config.backup_interval != 0)
+		limit_ns = Min(limit_ns, (uint64_t) config.backup_interval);
+	if (now_ns - archiver->repair_at_ns > limit_ns)
+		pause_ns = FIRST_REPAIR_NS;
+	archiver->repair_pause_ns =
+		archiver->view.chain.has_backup ? Min(pause_ns, limit_ns) : limit_ns;
+	archiver->repair_at_ns = now_ns + archiver->repair_pause_ns;
+}
+
+/* Another member may be about to fill a gap, so only one that two checks have seen counts. */
 static void
 repair_gap(Archiver *archiver, uint64_t now_ns)
 {
 	Schedule *schedule = &archiver->schedule;
-	uint64_t pause_ns = archiver_is_remote() ? REMOTE_REPAIR_NS : DIRECTORY_REPAIR_NS;
 
 	if (!archiver->view.chain.has_gap)
 		archiver->gap_checks = 0;
@@ -270,10 +283,11 @@ repair_gap(Archiver *archiver, uint64_t now_ns)
 	{
 		log_warn("the archive lacks a backup or WAL parts: taking a backup");
 		schedule_request(schedule);
-		archiver->repair_at_ns =
-			now_ns + (config.backup_interval != 0 ? Min(pause_ns, (uint64_t) config.backup_interval)
-												  : pause_ns);
+		delay_next_repair(archiver, now_ns);
 	}
+	else if (archiver->gap_checks == 2)
+		log_warn("files have left the archive again: taking a backup later, or after a restart",
+				 LOG_UNSIGNED("seconds", (archiver->repair_at_ns - now_ns) / NS_PER_S));
 }
 
 static void
@@ -335,6 +349,7 @@ on_done(Archiver *archiver, const Sending *sending, uint64_t now_ns)
 			now_ns + catalog_heartbeat_s((uint64_t) config.archive_timeout) * NS_PER_S;
 		archiver->fails[SEND_HEARTBEAT] = false;
 	}
+	archiver->schedule.copies_succeed |= sending->job == SEND_PARTS;
 	if (sending->job == SEND_PARTS)
 		archiver->defer_until_ns = now_ns + check_interval_ns();
 	if (sending->job == SEND_CHECK)

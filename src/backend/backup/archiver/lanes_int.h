@@ -44,6 +44,7 @@ typedef struct Archiver
 	uint64_t outdated_ns; /* when a backup was copied that no check has seen, or 0 */
 	uint32_t gap_checks;  /* consecutive ones that found a gap */
 	uint64_t repair_at_ns;
+	uint64_t repair_pause_ns;
 	uint64_t heartbeat_at_ns;
 	uint64_t defer_until_ns;
 	/* The parts that began before ripe_index may be sent at ripe_ns. */

@@ -65,7 +65,7 @@ owner_was_replaced(const Destination *place, const Catalog *catalog)
 			catalog_restores(catalog, view->history.sequence, "").later_ns > alive_ns);
 }
 
-/* [archive-14]  An automatic restore has already waited. */
+/* [archive-14]  An automatic restore has already waited, and a forced survivor is the owner. */
 static SendResult
 owner_await_predecessor(Destination *place, const Catalog *catalog, const MemberPosition *own)
 {
@@ -74,6 +74,7 @@ owner_await_predecessor(Destination *place, const Catalog *catalog, const Member
 	uint32_t period_s = catalog_heartbeat_s((uint64_t) config.archive_timeout);
 
 	if (place->view->exists || catalog->history_count == 0 || watch->state == OWNER_STOPPED ||
+		catalog->histories[catalog->history_count - 1].id == place->forced_from ||
 		(restores.has_later_start && own->revision >= restores.revision))
 		return SEND_DONE;
 	watch->own_sequence = place->view->history.sequence;
@@ -148,7 +149,8 @@ owner_examine(Destination *place, const Catalog *catalog)
 	/* In an emptied bucket, other members may still be writing under the previous name. */
 	if (own.id != view->history.id || own.sequence > view->history.sequence ||
 		(exists && own.sequence != view->history.sequence))
-		*view = (ArchiveView){.history = own};
+		*view = (ArchiveView){
+			.history = own, .directory_id = view->directory_id, .pause_ns = view->pause_ns};
 	view->exists = exists;
 	if (!place->is_held)
 		return owner_check_rivals(place, catalog);

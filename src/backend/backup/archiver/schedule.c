@@ -39,6 +39,7 @@ schedule_begin(Schedule *schedule)
 void
 schedule_request(Schedule *schedule)
 {
+	schedule->copies_succeed = false;
 	schedule->backup_ns = BACKUP_IS_REQUESTED;
 	backup_time_save(my_fs, BACKUP_IS_REQUESTED);
 }
@@ -80,7 +81,7 @@ backup_is_due(const Schedule *schedule, const ArchiveQueue *queue, bool is_urgen
 	if (is_urgent)
 		return true;
 	if (last_ns == BACKUP_IS_REQUESTED)
-		return queue->files == 0;
+		return queue->files == 0 || schedule->copies_succeed;
 	/* A clock that is set forward must not bring a backup forward, which would expire another. */
 	if (schedule->has_taken_backup &&
 		archiver_now_ns() - schedule->since_ns < (uint64_t) config.backup_interval)

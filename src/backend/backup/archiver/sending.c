@@ -104,7 +104,7 @@ command_run(const char *command, const char *name)
 /* A packed backup can be this much larger on its way. */
 #define PACKED_RATIO_MAX 16
 
-/* Returns a number that differs for a mount point and what is mounted there, or 0. */
+/* Returns a number that differs for a copy of the directory, and for its mount point; or 0. */
 static uint64_t
 sending_directory_id(const char *path)
 {
@@ -147,20 +147,28 @@ static SendResult
 sending_run(const Sending *sending, Destination place, const ArchiveQueue *queue)
 {
 	char staging[PATH_MAX];
+	HistoryIdentity own;
 	uint64_t directory_id;
+	bool parent_claimed;
 
 	sending_describe(sending, queue, &place);
 	(void) snprintf(staging, sizeof(staging), "%s/" ARCHIVE_FOLDER, my_folder);
 	place.staging = staging;
+	archiver_read_identity(&own);
+	parent_claimed = archive_claim_load(my_fs, own.history.parent, &directory_id);
 	place.was_claimed = archive_claim_load(my_fs, place.history_id, &directory_id);
 	/*
 	 * This process is unkillable while a file server is down, so it must not hold the locks of a
 	 * node that has exited.
 	 */
 	log_close_others();
-	place.view->directory_id = sending_directory_id(config.archive_dir);
-	place.is_same_directory =
-		place.was_claimed && directory_id != 0 && directory_id == place.view->directory_id;
+	place.view->directory_id =
+		sending_directory_id(storage_is_remote(&place.storage) ? staging : config.archive_dir);
+	if (directory_id != 0 && directory_id == place.view->directory_id)
+	{
+		place.is_same_directory = place.was_claimed;
+		place.forced_from = parent_claimed ? own.history.parent : 0;
+	}
 	if (sending->job == SEND_CHECK)
 		return destination_check(&place);
 	if (sending->job == SEND_PARTS)

@@ -510,3 +510,12 @@ def test_backup_without_cluster_id(store, etcd, tmp_path):
 def test_completion(ctl):
     for words, wanted in ((["reco"], "recover"), (["recover", "--del"], "--delete-new"), (["snapshot", "changes", "--times"], "--times")):
         assert subprocess.check_output([ctl, "__complete", *words], text=True).split()[0] == wanted
+
+
+def test_stopped_member_as_the_snapshot(ctl, program):
+    with Node(program) as source, Node(program) as target:
+        subprocess.run([ctl, "--endpoints", source.endpoint, "put", "key", "value"], check=True)
+        source.stop()
+        command = [ctl, "--endpoints", target.endpoint]
+        subprocess.run([*command, "recover", "key", "--snapshot", source.stored + "/snap/db", "--other-cluster", "--apply"], check=True)
+        assert subprocess.check_output([*command, "get", "key"]) == b"key\nvalue\n"

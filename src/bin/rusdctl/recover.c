@@ -9,6 +9,7 @@
  */
 #include "rusd_fe.h"
 
+#include "base/port/scratch.h"
 #include "recover.h"
 #include "remotearchive.h"
 #include "snapshot.h"
@@ -150,9 +151,10 @@ check_digest(const char *path)
 static KeyFile
 read_backup(Plan *plan, RestoreTarget target)
 {
-	RestoreSource source = has_archive()
-							   ? archive_source(given.snapshot, given.archive, target, false)
-							   : (RestoreSource){.path = given.snapshot};
+	RestoreSource source =
+		has_archive()
+			? archive_source(given.snapshot, given.archive, target, false)
+			: (RestoreSource){.path = resolve_snapshot(given.snapshot, scratch_directory())};
 	KeyFile keys = keyfile_temporary();
 	KeyExtract extract = {.ranges = plan->ranges,
 						  .range_count = plan->range_count,

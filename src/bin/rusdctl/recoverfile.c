@@ -40,7 +40,7 @@ fail_reading(const KeyFile *file)
 {
 	if (ferror(file->stream))
 		keyfile_fail(file, "read");
-	ctl_fail(EXIT_ERROR, "%s is corrupt, or has an unknown format", file->name);
+	ctl_fail(EXIT_ERROR, "%s is corrupt, or was not written by rusdctl recover", file->name);
 }
 
 KeyFile

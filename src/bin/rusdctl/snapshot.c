@@ -27,11 +27,7 @@
 #include "remotearchive.h"
 #include "snapshot.h"
 
-/*
- * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
- * temporary export, in `scratch` or its nearest existing parent.
- */
-static const char *
+const char *
 resolve_snapshot(const char *path, const char *scratch)
 {
 	const char *member = data_owning_db(path);

@@ -18,5 +18,10 @@ extern RestoreSource archive_source(const char *backup, const char *local, Resto
 									bool lists_changes);
 /* Returns a date and time in milliseconds since 1970.  Ends the program if the text is wrong. */
 extern uint64_t archive_time(const char *text);
+/*
+ * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
+ * temporary export, in `scratch` or its nearest existing parent.
+ */
+extern const char *resolve_snapshot(const char *path, const char *scratch);
 
 #endif /* RUSDCTL_SNAPSHOT_H */

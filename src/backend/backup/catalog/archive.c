@@ -292,7 +292,8 @@ check_refusal(Archive *archive)
 	return archive_doubt(
 		archive, archive_fail(archive, RUSD_INVALID, "",
 							  "another cluster ran at the same time, and may have later writes: "
-							  "move the directory of the unwanted one away, or remove the file %s",
+							  "to restore this directory without them, remove its file %s; if that "
+							  "cluster has its own directory, rusdctl snapshot choose selects it",
 							  archive->listed.refusal));
 }
 

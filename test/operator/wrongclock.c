@@ -8,6 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifndef OFFSET_S
+#define OFFSET_S 0
+#endif
+
 int
 clock_gettime(clockid_t clock, struct timespec *now)
 {

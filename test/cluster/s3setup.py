@@ -1,6 +1,6 @@
 """Runs doc/bucket.md against MinIO, and tries wrong crypt passwords, with two versions of rclone.
 
-test/cluster/bucket.py
+test/cluster/s3setup.py
 """
 import base64
 import contextlib

@@ -15,7 +15,7 @@ import recovery
 from archive import QUICK, Archive, restored
 from archiving import keys_of, put, reports
 from disk_full import tmpfs
-from node import Client, Node, wait_until
+from node import PATIENCE, Client, Node, wait_until
 from recovery import RESTORE, content, started
 
 pytestmark = pytest.mark.slow
@@ -82,6 +82,21 @@ def test_reverted_volume(site, overtakes):
     archived(pods.seed, revision)
     assert pods.files(".db", 0) + pods.files(".part", 0) == files
     assert pods.come_back()[0] == [b"key-early", b"key-new"]
+
+
+def test_target_in_abandoned_entries(site):
+    pods = started(site)
+    copy_volumes(pods)
+    pods.begin(1)
+    revision = pods.save(b"key-abandoned")
+    revert_volumes(pods)
+    pods.begin(1)
+    assert [pods.put(b"key-new") for _ in range(2)] == [revision, revision + 1]
+    raises(pods.seed, "archive-stopped")
+    choose(pods, pods.histories()[0])
+    archived(pods.seed, revision + 1)
+    ended = pods.offline("rehearse", "--to-revision=%d" % revision)
+    assert ended.returncode != 0 and "refused-" in ended.stderr
 
 
 @pytest.mark.parametrize("count, has_backup", [(1, False), (2, True)])
@@ -152,18 +167,37 @@ def test_outside_deletion(site, pattern):
     assert pods.come_back()[0] == [b"key-1"]
 
 
-def test_password_changes_while_running(site, top):
-    def use(password):
-        obscured = subprocess.check_output(["rclone", "obscure", password], text=True)
-        (top / "next").write_text("[safe]\ntype = crypt\nremote = %s\nfilename_encryption = off\npassword = %s" % (top / "archive", obscured))
-        (top / "next").rename(top / "rclone.conf")
+def write_password(path, password):
+    obscured = subprocess.check_output(["rclone", "obscure", password], text=True)
+    path.with_suffix(".next").write_text("[safe]\ntype = crypt\nremote = %s/archive\nfilename_encryption = off\npassword = %s" % (path.parent, obscured))
+    path.with_suffix(".next").rename(path)
 
-    use("first")
+
+def test_follower_with_a_wrong_password(site, top):
+    pods = site(2, "--archive-remote=safe:")
+    for m in pods.all:
+        write_password(top / m.name, "right")
+        m.environment = {**m.environment, "RCLONE_CONFIG": str(top / m.name)}
+    pods.begin(2)
+    follower, leader = sorted(pods.all, key=lambda m: m.metrics()["etcd_server_is_leader"])
+    archived(follower, pods.put(b"key-1"))
+    pods.hold(follower.stored)
+    write_password(top / follower.name, "wrong")
+    archived(leader, pods.put(b"key-2"))
+    files = {path: content(path) for path in pods.archive.glob("*/*.bin")}
+    pods.hold()
+    wait_until(lambda: follower.logged("another member's files are unreadable"), "its backup is refused", 2 * PATIENCE, every=0.2)
+    assert {path: content(path) for path in [*files, *pods.archive.glob("*/*.db.bin")]} == files
+    assert follower.metrics()["rusd_archive_revision"] == 0
+
+
+def test_password_changes_while_running(site, top):
+    write_password(top / "rclone.conf", "first")
     pods = site(1, RESTORE, "--archive-remote=safe:")
     pods.seed.environment = {**pods.seed.environment, "RCLONE_CONFIG": str(top / "rclone.conf")}
     pods.begin(1)
     archived(pods.seed, pods.put(b"key-1"))
-    use("second")
+    write_password(top / "rclone.conf", "second")
     wait_until(lambda: pods.seed.logged("archived files are unreadable"), "the change is noticed", every=0.1)
     archived(pods.seed, pods.put(b"key-2"))
     assert pods.come_back()[0] == [b"key-1", b"key-2"]
@@ -302,3 +336,25 @@ def test_forced_member(site, is_copy):
         assert len(pods.histories()) == 1
     else:
         pods.backed_up(2)
+
+
+def test_chosen_survivor_may_be_forced(site):
+    pods = started(site, RESTORE, count=2)
+    copy_volumes(pods)
+    pods.come_back()
+    pods.backed_up(2)
+    revert_volumes(pods)
+    pods.launch(pods.seed)
+    raises(pods.seed, "superseded")
+    choose(pods, pods.histories()[0])
+    subprocess.run([pods.program, "force-new-cluster", "--data-dir", pods.seed.data], check=True, timeout=2 * PATIENCE)
+
+
+def test_older_history_is_no_successor(site):
+    pods = started(site, RESTORE)
+    pods.come_back()
+    archived(pods.seed, pods.put(b"key"))
+    pods.seed.stop()
+    shutil.rmtree(pods.histories()[1])
+    pods.begin(1)
+    pods.backed_up(2)

@@ -403,6 +403,18 @@ a_gap_is_found(void **state)
 }
 
 static void
+an_old_empty_part_is_a_gap(void **state)
+{
+	(void) state;
+	make_file(path_of(backup_at(1)), 0);
+	for (uint64_t i = 1; i < 20; i++)
+		assert_int_equal(copy_part(i, i, UINT64_MAX), SEND_DONE);
+	assert_false(has_gap());
+	assert_int_equal(truncate(path_of("0000000000000003-0000000000000003.part"), 0), 0);
+	assert_true(has_gap());
+}
+
+static void
 an_archive_ahead_of_the_leader_is_refused(void **state)
 {
 	(void) state;
@@ -470,6 +482,7 @@ main(void)
 		TEST(a_directory_without_markers_is_examined),
 		TEST(a_member_without_a_history_id_waits),
 		TEST(a_gap_is_found),
+		TEST(an_old_empty_part_is_a_gap),
 		TEST(an_archive_ahead_of_the_leader_is_refused),
 		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
 		TEST(listing_and_expiry_are_bounded),

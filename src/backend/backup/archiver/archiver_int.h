@@ -156,6 +156,7 @@ typedef struct Chain
 	ArchivedFile unproven;              /* a backup that may not be this history's */
 	ArchivedFile unreadable;            /* the first such part after the backup */
 	uint32_t read_failures;             /* consecutive */
+	uint32_t unread_parts;              /* the same, for staged parts that were there already */
 	PartHeader recent[BATCH_PARTS_MAX]; /* stored parts that are yet to be read back */
 	uint32_t recent_count;
 } Chain;
@@ -212,7 +213,6 @@ typedef struct Destination
 	void (*read_identity)(HistoryIdentity *identity);
 	void (*read_position)(MemberPosition *position);
 	uint64_t sent_index;    /* the entries up to here have left the queue */
-	uint32_t failures;      /* of the attempts just before this one */
 	bool was_claimed;       /* see archive_claim_load() */
 	bool is_same_directory; /* as at that time */
 	uint64_t forced_from;   /* the history that this very data directory archived before, or 0 */

@@ -233,7 +233,9 @@ chain_compare_parts(Destination *place, const Heads *heads, ArchivedFiles *liste
 		PartHeader header;
 
 		listed->files[kept++] = file;
-		if (file.is_backup || !heads_wants(heads, &file))
+		/* A listing without details has no times. */
+		if (file.is_backup ||
+			(!heads_wants(heads, &file) && (file.stored_ns == 0 || file.bytes > sizeof(header))))
 			continue;
 		if (!heads_find(heads, &file, &header) ||
 			(file.bytes != 0 && part_validate_header(&header, file.bytes) != NULL))
@@ -381,13 +383,14 @@ chain_extend(Chain *chain, const PartHeader *part, bool is_read_back)
 	if (chain->recent_count == BATCH_PARTS_MAX || (is_read_back && chain->recent_count == 1))
 		chain->recent_count--;
 	chain->recent[chain->recent_count++] = *part;
+	chain->unread_parts = 0;
+	chain->replay_bytes += part->last_index > chain->base.last_index ? part->records_bytes : 0;
 	if (chain->reach == 0 || part->first_index > chain->reach + 1)
 		return;
 	if (part->last_index > chain->reach)
 	{
 		chain->reach = part->last_index;
 		chain->replay_parts++;
-		chain->replay_bytes += part->records_bytes;
 	}
 	if (part->last_ms != 0 && part->last_index > chain->base.last_index)
 		chain->point = (RecoveryPoint){part->last_index, part->last_revision, part->last_ms};

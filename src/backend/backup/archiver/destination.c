@@ -120,25 +120,61 @@ destination_check(Destination *place)
 
 /* ---- parts ---- */
 
-/* [archive-10]  On storage without atomic writes, an interrupted upload leaves a corrupt part. */
+/* A listed size does not depend on the password. */
+static bool
+destination_is_truncated(Destination *place, const PartHeader *own)
+{
+	ArchivedFiles listed = {.from_index = own->last_index, .parts_max = BATCH_PARTS_MAX};
+	Storage storage = place->storage;
+	bool is_truncated = false;
+
+	storage.skips_details = false;
+	(void) archived_list(&storage, place->view->history.name, &listed);
+	for (uint32_t i = 0; i < listed.count; i++)
+		is_truncated |= !listed.files[i].is_backup &&
+						listed.files[i].first_index == own->first_index &&
+						listed.files[i].last_index == own->last_index &&
+						listed.files[i].bytes < sizeof(*own) + own->records_bytes;
+	free(listed.files);
+	return is_truncated;
+}
+
+/*
+ * [archive-10]  On storage without atomic writes, an interrupted upload leaves a corrupt part, which
+ * is replaced.  One that this member cannot read may be intact for the others, so it stays.
+ */
 static SendResult
 destination_settle_part(Destination *place, const ArchivedFile *part, const PartHeader *own)
 {
 	const char *directory = place->view->history.name;
+	Chain *chain = &place->view->chain;
 	char name[PART_NAME_BYTES];
 	PartHeader there;
+	bool is_read = chain_read_header(&place->storage, directory, part, &there);
+	PutResult put = PUT_FAILED;
 
-	if (!chain_read_header(&place->storage, directory, part, &there) &&
-		place->failures < UNREADABLE_AFTER_FAILURES)
-		return destination_result(place, false);
 	if (there.magic != 0 && memcmp(own, &there, sizeof(there)) != 0)
 		return owner_refuse(place, OTHER_HISTORY);
 	(void) archived_name(part, name);
-	return destination_result(
-		place,
-		(there.magic != 0 &&
-		 storage_put(&place->storage, directory, name, place->staging, false) != PUT_FAILED) ||
-			storage_put(&place->storage, directory, name, place->staging, true) != PUT_FAILED);
+	if (!is_read || there.magic != 0)
+		put = storage_put(&place->storage, directory, name, place->staging, false);
+	if (put == PUT_FAILED && (is_read || destination_is_truncated(place, own)))
+		put = storage_put(&place->storage, directory, name, place->staging, true);
+	if (put == PUT_FAILED)
+		return destination_result(place, false);
+	if (is_read || put == PUT_STORED)
+	{
+		chain_extend(chain, own, false);
+		return SEND_DONE;
+	}
+	if (++chain->unread_parts < UNREADABLE_AFTER_FAILURES)
+		return destination_fail(
+			place, "a file with this name is unreadable: check the password and permissions");
+	/* The next listing reports the gap. */
+	if (chain->unreadable.last_index <= chain->base.last_index)
+		chain->unreadable = *part;
+	place->view->checks_unlisted = 0;
+	return SEND_DONE;
 }
 
 SendResult
@@ -175,7 +211,7 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 	{
 		if (!is_known && !is_read_back)
 			result = destination_settle_part(place, &parts[i], &own[i]);
-		if (result == SEND_DONE)
+		else
 			chain_extend(&view->chain, &own[i], is_read_back);
 	}
 	return result;
@@ -223,6 +259,8 @@ destination_store_backup(Destination *place, int from, uint64_t index)
 {
 	const char *directory = place->view->history.name;
 	char name[PART_NAME_BYTES];
+	const Chain *chain = &place->view->chain;
+	MemberPosition position;
 	Unpacker *unpacker = NULL;
 	SendResult result;
 	struct stat own;
@@ -232,6 +270,11 @@ destination_store_backup(Destination *place, int from, uint64_t index)
 		return destination_fail(place, strerror(errno));
 	if (destination_has_recent_backup(place, &own, index))
 		return SEND_DONE;
+	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
+	place->read_position(&position);
+	if (chain->read_failures > 0 && !position.is_leader && !destination_is_flat(place))
+		return destination_fail(
+			place, "another member's files are unreadable: check the password and permissions");
 	backup_name(name, index);
 	bytes = (uint64_t) own.st_size;
 	if (strcmp(name, place->file) != 0 && (unpacker = unpacker_open(from, &bytes)) == NULL)
@@ -245,7 +288,8 @@ destination_store_backup(Destination *place, int from, uint64_t index)
 		result = destination_result(place, storage_put(&place->storage, directory, name,
 													   place->staging, true) != PUT_FAILED);
 	unpacker_close(unpacker);
-	if (result == SEND_DONE && place->keep != 0 && place->interval_ns != 0 &&
+	if (result == SEND_DONE && chain->read_failures == 0 && place->keep != 0 &&
+		place->interval_ns != 0 &&
 		!archived_expire(&place->storage, directory, place->interval_ns, place->keep))
 		log_warn("could not remove expired archive files",
 				 LOG_TEXT("error", place->storage.message));

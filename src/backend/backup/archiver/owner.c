@@ -51,6 +51,17 @@ owner_find_successor(const Catalog *catalog, const CatalogHistory *own)
 	return NULL;
 }
 
+/* Does this member descend from a restore that followed all histories? */
+static bool
+owner_was_restored_last(const Destination *place, const Catalog *catalog)
+{
+	CatalogRestores restores = catalog_restores(catalog, catalog->last_sequence, "");
+	MemberPosition own;
+
+	place->read_position(&own);
+	return restores.has_later_start && own.revision >= restores.revision;
+}
+
 /* [archive-15]  A successor may have no backup yet, or this history's directory may be gone. */
 static bool
 owner_was_replaced(const Destination *place, const Catalog *catalog)
@@ -59,7 +70,8 @@ owner_was_replaced(const Destination *place, const Catalog *catalog)
 	uint64_t alive_ns = catalog_heartbeat(catalog, view->history.sequence).stored_ns;
 
 	if (!view->exists)
-		return place->was_claimed && catalog->history_count > 0;
+		return place->was_claimed && catalog->history_count > 0 &&
+			   !owner_was_restored_last(place, catalog);
 	return owner_find_successor(catalog, &view->history) != NULL ||
 		   (alive_ns != 0 &&
 			catalog_restores(catalog, view->history.sequence, "").later_ns > alive_ns);
@@ -67,15 +79,14 @@ owner_was_replaced(const Destination *place, const Catalog *catalog)
 
 /* [archive-14]  An automatic restore has already waited, and a forced survivor is the owner. */
 static SendResult
-owner_await_predecessor(Destination *place, const Catalog *catalog, const MemberPosition *own)
+owner_await_predecessor(Destination *place, const Catalog *catalog)
 {
-	CatalogRestores restores = catalog_restores(catalog, catalog->last_sequence, "");
 	OwnerWatch *watch = &place->view->watch;
 	uint32_t period_s = catalog_heartbeat_s((uint64_t) config.archive_timeout);
 
 	if (place->view->exists || catalog->history_count == 0 || watch->state == OWNER_STOPPED ||
 		catalog->histories[catalog->history_count - 1].id == place->forced_from ||
-		(restores.has_later_start && own->revision >= restores.revision))
+		owner_was_restored_last(place, catalog))
 		return SEND_DONE;
 	watch->own_sequence = place->view->history.sequence;
 	if (!catalog_watch_owner(catalog, period_s, watch))
@@ -123,7 +134,7 @@ owner_check_rivals(Destination *place, const Catalog *catalog)
 	SendResult result;
 
 	place->read_position(&own);
-	result = owner_await_predecessor(place, catalog, &own);
+	result = owner_await_predecessor(place, catalog);
 	view->is_located = result == SEND_DONE;
 	view->is_superseded = successor != NULL;
 	if (result != SEND_DONE)

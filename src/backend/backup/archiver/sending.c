@@ -135,7 +135,6 @@ sending_describe(const Sending *sending, const ArchiveQueue *queue, Destination 
 	place->read_identity = archiver_read_identity;
 	place->read_position = archiver_read_position;
 	place->sent_index = unsent - Min(unsent, 1);
-	place->failures = sending->failures;
 	place->interval_ns = (uint64_t) config.backup_interval;
 	place->keep = (uint32_t) config.backup_keep;
 	place->replay_bytes_max = config_quota();

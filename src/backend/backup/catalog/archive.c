@@ -357,8 +357,13 @@ open_newest_history(Archive *archive, uint64_t *last_index)
 			continue;
 		}
 		status = enter_history(archive, history->name);
-		/* The operator's choice has settled the conflicts of the earlier directory. */
-		if (status == RUSD_OK && chosen == NULL)
+		/*
+		 * The operator's choice has settled which history is the latest.  But a target may lie in
+		 * entries that a rollback has abandoned.
+		 */
+		if (status == RUSD_OK && chosen != NULL && archive->is_older_history)
+			status = check_refusal(archive);
+		else if (status == RUSD_OK && chosen == NULL)
 			status = check_rivals(archive, history);
 		if (status != RUSD_OK)
 			return status;

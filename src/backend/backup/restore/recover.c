@@ -453,6 +453,7 @@ static bool
 recover_compare(const Catalog *catalog, ArchiveReply *reply)
 {
 	bool good = true, is_reached = false;
+	uint64_t own_index = 0;
 
 	for (uint32_t i = 0; i < catalog->history_count && reply->history_id != 0 && good; i++)
 	{
@@ -463,8 +464,9 @@ recover_compare(const Catalog *catalog, ArchiveReply *reply)
 		good = !is_reached || archived_list(catalog->storage, catalog->histories[i].name, &listed);
 		for (uint32_t k = 0; k < listed.count; k++)
 			has_backup |= listed.files[k].is_backup;
-		if (has_backup)
-			reply->last_index = is_own ? listed.last_index : UINT64_MAX;
+		own_index = is_own && has_backup ? listed.last_index : own_index;
+		if (has_backup || (is_own && listed.is_chosen))
+			reply->last_index = is_own ? own_index : UINT64_MAX;
 		free(listed.files);
 	}
 	return good;
@@ -522,7 +524,10 @@ recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 	/* A survivor is not compared with the source, and files of another token may be this cluster's. */
 	else if (*config.restore_source != '\0' && reply->history_id == 0 &&
 			 catalog.history_count == 0 && !catalog.has_other_token && !catalog.has_files)
-		recover_from_source(recovery, request, reply);
+	{
+		if (catalog_heartbeat(&catalog, 0).stored_ns == 0 || recover_await_owner(recovery, reply))
+			recover_from_source(recovery, request, reply);
+	}
 	else
 	{
 		recover_classify(&catalog, reply);

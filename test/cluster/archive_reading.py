@@ -211,12 +211,14 @@ def bucket(top: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 
 def keys_digest(node: Node) -> str:
-    """HashKV would change with the revision bump."""
-    digest, key = hashlib.sha1(), b"\0"
+    """HashKV would change with the revision bump.  Each request counts its whole range, so the ranges are small."""
+    digest = hashlib.sha1()
     with contextlib.closing(Client(node.endpoint)) as client:
-        while kvs := client.range(key, b"\0", SLOW_DISK, limit=500).kvs:
-            digest.update(b"".join(kv.SerializeToString() for kv in kvs))
-            key = kvs[-1].key + b"\0"
+        for first in range(256):
+            key = bytes([first])
+            while kvs := client.range(key, bytes([(first + 1) % 256]), SLOW_DISK, limit=500).kvs:
+                digest.update(b"".join(kv.SerializeToString() for kv in kvs))
+                key = kvs[-1].key + b"\0"
     return digest.hexdigest()
 
 

@@ -12,7 +12,7 @@ import time
 import pytest
 
 import recovery
-from auto import AUTO, Pods, page, waits
+from auto import AUTO, Pods, lose_volume, page, waits
 from node import PATIENCE, error_of, wait_until
 from recovery import BUMP, RESTORE, content, started
 from upgrade import released
@@ -54,6 +54,19 @@ def test_live_owner_is_not_restored(site):
     waits(staging.seed, "#owner-alive")
     assert not staging.seed.logged("restoring from the archive")
     assert len(production.histories()) == 1 and not list(production.archive.glob("restored-*"))
+
+
+def test_own_members_are_no_other_cluster(site):
+    pods = started(site, RESTORE, count=2)
+    lose_volume(pods.seed)
+    pods.launch(pods.seed)
+    calls = len(pods.calls())
+    wait_until(lambda: sum("alive-" in call for call in pods.calls()[calls:]) >= 5, "the seed sees several heartbeats", every=0.2)
+    lose_volume(pods.all[1])
+    pods.drop_incomplete()
+    pods.launch(pods.all[1])
+    pods.settle()
+    assert not pods.seed.logged("#owner-alive")
 
 
 def test_owner_returns_during_the_restore(site):

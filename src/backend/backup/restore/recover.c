@@ -534,6 +534,9 @@ recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 		if (reply->state == ARCHIVE_RESTORABLE)
 			recover_step(recovery, &catalog, request, reply);
 	}
+	/* Uploads by the listed members restart the wait, but are no evidence of another cluster. */
+	if (request->may_be_owner)
+		recovery->watch.changes = 0;
 	recovery->own = NULL;
 	catalog_free(&catalog);
 }

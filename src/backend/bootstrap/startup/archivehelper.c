@@ -29,6 +29,7 @@
 static ArchiveHandler *archive_handler;
 static int helper_socket = -1;
 static bool helper_is_busy;
+static bool list_may_be_owner;
 static uint64_t helper_look_ns;
 static ArchiveReply helper_reply; /* the last one */
 
@@ -83,6 +84,7 @@ archive_helper_ask(ArchiveRequestKind kind, const DeclaredList *list, uint64_t h
 
 	Assert(!helper_is_busy);
 	request->kind = kind;
+	request->may_be_owner = list_may_be_owner;
 	request->history_id = history_id;
 	(void) snprintf(request->members, sizeof(request->members), "%s", list->text);
 	request->is_seed = strcmp(list->members[0].name, config.name) == 0;
@@ -120,6 +122,10 @@ archive_helper_look(Candidate *candidate, bool waits)
 	ArchiveReply reply = {.state = helper_socket < 0 ? ARCHIVE_EMPTY : ARCHIVE_UNREAD,
 						  .history_id = history_id};
 
+	list_may_be_owner = false;
+	for (int i = 0; i < candidate->facts.listed; i++)
+		list_may_be_owner |= candidate->facts.peers[i].state < PEER_SELF ||
+							 candidate->facts.peers[i].state >= PEER_HALF_JOINED;
 	if (helper_socket >= 0 && !helper_is_busy && (is_due || helper_reply.history_id != history_id))
 		archive_helper_ask(ARCHIVE_LOOK, candidate->list, history_id);
 	if (helper_is_busy)

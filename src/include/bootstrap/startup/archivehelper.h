@@ -25,6 +25,7 @@ typedef struct ArchiveRequest
 {
 	ArchiveRequestKind kind;
 	bool is_seed;
+	bool may_be_owner;            /* a listed member has not responded as empty */
 	uint64_t history_id;          /* of a survivor to compare the archive with, or 0 */
 	char members[DECLARED_BYTES]; /* the declared list of the restored cluster */
 } ArchiveRequest;

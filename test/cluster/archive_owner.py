@@ -207,19 +207,32 @@ def test_followers_verify_in_batches_and_take_over(site):
     pods = started(site, RESTORE, count=3)
 
     def batches(member):
-        return [call for call in pods.calls() if "immutable" in call and member.stored in call and call.count(".part") > 5]
+        return [call for call in pods.calls()[calls:] if "immutable" in call and member.stored in call and call.count(".part") > 5]
 
     leader, = [m for m in pods.all if m.metrics()["etcd_server_is_leader"]]
     followers = [m for m in pods.all if m is not leader]
+    # The backlog behind the first backup is a batch too.
+    revision = pods.put(b"key-first")
+    for m in pods.all:
+        archived(m, revision)
     calls = len(pods.calls())
     wait_until(lambda: pods.put(b"tick") and all(batches(m) for m in followers), "the followers defer", every=0.5)
-    assert sum("files-only" in call for call in pods.calls()[calls:]) < sum("immutable" in call for call in pods.calls()[calls:])
     pods.hold(leader.stored)
     revision = pods.save(b"key-kept")
     for m in followers:
         archived(m, revision)
     assert leader.metrics()["rusd_archive_revision"] < revision
     pods.hold()
+
+
+def test_a_part_takes_one_run_of_rclone(site):
+    pods = started(site)
+
+    def has_consecutive_uploads():
+        calls = [call for call in pods.calls() if "alive-" not in call]
+        return any("immutable" in a and "immutable" in b for a, b in zip(calls, calls[1:]))
+
+    wait_until(lambda: pods.put(b"tick") and has_consecutive_uploads(), "no listing comes between two parts", every=0.5)
 
 
 def test_parts_pass_a_slow_backup(site):
@@ -306,7 +319,7 @@ def test_command_that_does_not_copy(program, ctl, top, command):
 
 def test_gap_is_closed_although_parts_always_wait(site):
     pods = started(site)
-    pods.save(b"key-1")
+    archived(pods.seed, pods.put(b"key-1"))
     staging = pathlib.Path(pods.seed.stored, "archive")
     # Each upload lasts until another part is staged.
     script = (pods.top / "rclone").read_text().replace("exec ", """case $call in *immutable*)

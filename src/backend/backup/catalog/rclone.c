@@ -2,8 +2,8 @@
  * rclone.c
  *	  The storage back end that runs rclone, without a shell, once for each operation.
  *
- * Only flags that rclone 1.60 has are used.  Each run reads its configuration and credential files
- * anew.  To list a directory, rclone loads all of it, so only the top level is listed that way.
+ * Only flags that rclone 1.60 has are used.  Each run rereads its configuration and credential files.
+ * To list a directory, rclone loads all of it, so only the top level is listed that way.
  *
  * src/backend/backup/catalog/rclone.c
  */

@@ -161,6 +161,12 @@ grpc_cancel(void *asker, const char *text)
 	net_call_cancel(asker, text);
 }
 
+static bool
+grpc_is_blocked(const void *asker)
+{
+	return net_call_is_blocked(asker);
+}
+
 /* The decoded request points into the encoded message, so both lie in net->arena. */
 static Status
 grpc_begin_unary(RpcCall *call)
@@ -194,8 +200,11 @@ grpc_call(Rpc *rpc, NetCall *net)
 					  status_text(RUSD_MEMORY_EXCEEDED));
 		return NULL;
 	}
-	call->sink =
-		(Sink){.deliver = grpc_deliver, .go_on = grpc_go_on, .cancel = grpc_cancel, .asker = net};
+	call->sink = (Sink){.deliver = grpc_deliver,
+						.go_on = grpc_go_on,
+						.cancel = grpc_cancel,
+						.is_blocked = grpc_is_blocked,
+						.asker = net};
 	call->method = net->method;
 	call->sent[0] = net->message;
 	call->length = net->message.length;

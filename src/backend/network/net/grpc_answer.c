@@ -298,6 +298,14 @@ net_call_cancel(NetCall *call, const char *text)
 	stream_reset(stream, NGHTTP2_CANCEL);
 }
 
+bool
+net_call_is_blocked(const NetCall *call)
+{
+	const NetStream *stream = (const NetStream *) call;
+
+	return nghttp2_session_get_stream_remote_window_size(stream->session->h2.ng, stream->id) <= 0;
+}
+
 void
 net_call_resume(NetCall *call)
 {

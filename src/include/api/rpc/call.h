@@ -96,6 +96,8 @@ typedef struct Sink
 	 * cannot do that.
 	 */
 	void (*cancel)(void *asker, const char *text);
+	/* Has the client stopped reading this stream?  NULL if the asker cannot know. */
+	bool (*is_blocked)(const void *asker);
 	void *asker;
 } Sink;
 

@@ -335,6 +335,8 @@ extern void net_call_fail(NetCall *call, int grpc_code, const char *text);
 extern void net_call_cancel(NetCall *call, const char *text);
 /* To be called when a source that has returned RUSD_AGAIN has bytes again. */
 extern void net_call_resume(NetCall *call);
+/* Is the send window of the call's own stream exhausted?  The connection's window does not count. */
+extern bool net_call_is_blocked(const NetCall *call);
 /*
  * Asks for the next message in a stream of requests.  The handler must have finished with
  * call->message.

@@ -375,6 +375,8 @@ serve_connection(Queued *entry, uint64_t now_ns)
 	}
 	/* A new process closes the sockets that are still in the queue. */
 	(void) queue_remove(entry);
+	if (!connection.is_urgent && now_ns < backlog_until_ns)
+		accepting_count(COUNTER_ACCEPT_BACKLOG);
 	listen_peer_name(&address, connection.peer, sizeof(connection.peer));
 	if (connection.transport != TRANSPORT_PLAIN)
 		(void) tls_contexts_look();
@@ -418,6 +420,7 @@ may_begin(const Queued *entry, HandshakeLimit *limit, uint64_t now_ns)
 		return false;
 	if (handshakes_can_admit(entry->origin))
 		return true;
+	accepting_count(COUNTER_HANDSHAKE_WAITS);
 	*limit = (HandshakeLimit){entry->origin, !handshakes_can_admit(ORIGIN_OF_NOBODY)};
 	if (is_time_to_tell(&told_ns, now_ns))
 		log_info("--max-handshakes reached: further TLS connections wait",

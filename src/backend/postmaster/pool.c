@@ -23,6 +23,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/activity/metrics.h"
 #include "base/ipc/clientid.h"
 #include "base/port/proc.h"
 #include "base/utils/log.h"
@@ -378,8 +379,13 @@ take_token(TokenBucket *bucket, BriefRate rate)
 static bool
 is_worth_a_fork(const Connection *connection)
 {
-	return !connection->prefers_pool && has_token(&all_brief_forks, brief_in_total) &&
-		   has_token(brief_bucket(connection->origin), brief_per_origin);
+	if (connection->prefers_pool)
+		return false;
+	if (has_token(&all_brief_forks, brief_in_total) &&
+		has_token(brief_bucket(connection->origin), brief_per_origin))
+		return true;
+	accepting_count(COUNTER_FORKS_AVOIDED);
+	return false;
 }
 
 /*

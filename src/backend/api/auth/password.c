@@ -10,6 +10,7 @@
 #include <openssl/evp.h>
 
 #include "auth_int.h"
+#include "base/activity/metrics.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
@@ -546,7 +547,10 @@ look_for_turn(Hasher *hasher, uint64_t now_ns)
 	place = turn_place(hasher->shm, hasher->slot);
 	hasher->due_ns = now_ns + (place + 1) * LOOK_AGAIN_NS;
 	if (place >= turns_most())
+	{
+		count(hasher->shm->areas[hasher->slot], COUNTER_LOGIN_WAITS, 1);
 		return;
+	}
 	if (hasher->streak >= STANDING_QUEUE && !hasher->first->is_reordered)
 		reverse_queue(hasher);
 	while (hasher->first != NULL && hasher->first->deadline_ns != 0 &&

@@ -189,6 +189,7 @@ call_start(RpcCall *call)
 	{
 		if (unlikely(limiter_due(call->rpc, limiter) > call->rpc->now_ns))
 		{
+			count(call->rpc->area, COUNTER_CALLS_LIMITED, 1);
 			call_to_list(call, excess_list(call->rpc, limiter));
 			return;
 		}
@@ -196,7 +197,10 @@ call_start(RpcCall *call)
 	}
 	if (work_is_spent(call->rpc) || front_has_backlog(call->rpc) ||
 		(call->timed && call_is_late(call)))
+	{
+		count(call->rpc->area, COUNTER_CALLS_BACKLOGGED, 1);
 		call_to_list(call, LIST_BACKLOG);
+	}
 	else
 		run_step(call);
 }
@@ -590,6 +594,8 @@ void
 front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect)
 {
 	rpc->input_age_ns = age_ns;
+	if (unlikely(age_ns > 0))
+		count(rpc->area, COUNTER_STALE_INPUT, 1);
 	if (is_suspect)
 		rpc->batch_end = 0;
 }

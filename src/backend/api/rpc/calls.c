@@ -109,6 +109,7 @@ count_in_list(RpcCall *call, int by)
 	}
 	if (likely(call->list != LIST_SHARE))
 		return call->list == LIST_CPU ? &account->for_cpu : &call->rpc->lists[call->list];
+	count(call->rpc->area, COUNTER_REPLY_SLOT_WAITS, by > 0);
 	account->queued_bytes += (uint64_t) by * (call->length + CALL_BYTES);
 	return &account->for_share;
 }

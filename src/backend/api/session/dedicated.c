@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "api/front/front.h"
+#include "base/activity/metrics.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
 #include "base/port/thread.h"
@@ -133,6 +134,7 @@ run_iteration(void)
 	}
 	if (yields && low_priority.is_running)
 	{
+		count(my_area, COUNTER_LOW_PRIORITY, 1);
 		(void) sem_post(&low_priority.begin);
 		wait_semaphore(&low_priority.end);
 		low_priority.used_ns = my_session.now_ns;

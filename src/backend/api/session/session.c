@@ -622,6 +622,7 @@ waits_for_writes(Session *session)
 		return false;
 	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
 	(void) session_memory_before_read(&session->memory);
+	count(my_area, COUNTER_INPUT_PAUSES, session->memory.gate.is_tight);
 	return session->memory.gate.is_tight;
 }
 

@@ -345,7 +345,10 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 	pages_publish(c);
 	*sleep_ns = c->next_tick_ns - c->now_ns;
 	if (c->index_limit != BACKPRESSURE_UNLIMITED)
+	{
+		count(c->shm->areas[PROC_RAFT], COUNTER_BACKPRESSURE, 1);
 		*sleep_ns = Min(*sleep_ns, BACKPRESSURE_TICK_NS);
+	}
 	*sleep_ns = Min(*sleep_ns, fairqueue_sleep_ns(c));
 	if (turn_ends.holds_news)
 		*sleep_ns = Min(*sleep_ns, c->outbox.news_ns + NEWS_NS - c->now_ns);

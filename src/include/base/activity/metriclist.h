@@ -87,6 +87,32 @@ RUSD_COUNTER(BUDGET_WATCHES, "rusd_budget_refused_total", "budget=\"watches\"",
 			 "Requests rejected because a budget was exhausted.")
 RUSD_COUNTER(BUDGET_CONNECTIONS, "rusd_budget_refused_total", "budget=\"connections\"",
 			 "Requests rejected because a budget was exhausted.")
+RUSD_COUNTER(ACCEPT_BACKLOG, "rusd_accept_backlog_total", "",
+			 "Connections admitted while the accept queue had a backlog.")
+RUSD_COUNTER(HANDSHAKE_WAITS, "rusd_handshake_waits_total", "",
+			 "Times the accept queue was checked and --max-handshakes delayed an address.")
+RUSD_COUNTER(FORKS_AVOIDED, "rusd_forks_avoided_total", "",
+			 "Connections pooled by the rate limit on short-lived dedicated backends.")
+RUSD_COUNTER(LOGIN_WAITS, "rusd_login_waits_total", "",
+			 "Times a connection found password hashes of other connections ahead of its own.")
+RUSD_COUNTER(CALLS_BACKLOGGED, "rusd_calls_backlogged_total", "",
+			 "New calls deferred to a later event loop iteration by the work budget.")
+RUSD_COUNTER(CALLS_LIMITED, "rusd_calls_limited_total", "",
+			 "Reads and writes queued by a connection's adaptive concurrency limit.")
+RUSD_COUNTER(STALE_INPUT, "rusd_stale_input_total", "",
+			 "Socket reads of client data that had waited for 50 ms or more.")
+RUSD_COUNTER(INPUT_PAUSES, "rusd_input_pauses_total", "",
+			 "Times a writing connection was not read because --backend-memory was short.")
+RUSD_COUNTER(REPLY_SLOT_WAITS, "rusd_write_slot_waits_total", "",
+			 "Writes queued because their client had its share of a connection's writes in flight.")
+RUSD_COUNTER(LOW_PRIORITY, "rusd_low_priority_iterations_total", "",
+			 "Backend event loop iterations that ran at low CPU priority.")
+RUSD_COUNTER(BACKPRESSURE, "rusd_write_backpressure_total", "",
+			 "Leader event loop iterations that limited writes because shared buffers were short.")
+RUSD_COUNTER(WATCHES_QUEUED, "rusd_watches_queued_total", "",
+			 "Resumed watches that had to wait for others to catch up.")
+RUSD_COUNTER(WATCHES_ABANDONED, "rusd_watches_abandoned_total", "",
+			 "Resumed watches whose client left before they began to catch up.")
 RUSD_COUNTER(LEADER_CHANGES, "etcd_server_leader_changes_seen_total", "",
 			 "The number of leader changes seen.")
 RUSD_COUNTER(WITNESS_VOTES, "rusd_witness_votes_total", "",

@@ -16,7 +16,7 @@ import pytest
 
 from cluster import Cluster
 from disk_full import tmpfs
-from node import PATIENCE, Client, Node, check, error_of, noise, wait_until
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -58,7 +58,7 @@ def test_interleaved_leases(server: str) -> None:
     """The worst case: each lease has keys in every leaf of a full store, and a backup holds all old pages.
 
     With a smaller quota, the data file's minimum size would hide a shortage."""
-    with Node(server, ["--quota-backend-bytes=%d" % (128 << 20)]) as node:
+    with Node(server, ["--quota-backend-bytes=%d" % (128 << 20), SLOW_WRITES]) as node:
         client, reader = Client(node.endpoint), Client(node.endpoint, window=100000)
         for lease in (1, 2):
             client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=lease, TTL=3600))
@@ -68,9 +68,8 @@ def test_interleaved_leases(server: str) -> None:
         backup = reader.stream("Maintenance/Snapshot", reader.message("SnapshotRequest"))
         first = next(backup)
         for lease in (1, 2):
-            error = error_of(client.call, "Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease))
-            check(error is None or "timed out" in error[1], "revoking lease %d: %s" % (lease, error))
-        wait_until(lambda: client.range(b"k", b"l", count_only=True, serializable=True).count == 0, "the keys are deleted", 2 * PATIENCE)
+            client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=lease), 2 * PATIENCE)
+        check(client.range(b"k", b"l", count_only=True).count == 0, "keys have outlived their lease")
         content = b"".join(part.blob for part in (first, *backup))
         check(hashlib.sha256(content[:-32]).digest() == content[-32:], "the backup is incomplete")
         reader.close()

@@ -134,7 +134,8 @@ def test_changed_password(source: Node, top: pathlib.Path, monkeypatch: pytest.M
     put(source, b"third", b"3")
     archive_up_to_now(source, str(top / "flat"))
     upload()
-    assert number(ctl(source, *restore), '"revision') == 4
+    said = ctl(source, *restore)
+    assert number(said, '"revision') == 4 and "Downloaded %016x.db " % index in said
     said = ctl(source, "snapshot", "changes", "--archive-remote=safe:")
     assert "PUT\tthird" in said and re.search("Warning: .* unreadable", said)
 

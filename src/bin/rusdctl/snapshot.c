@@ -213,7 +213,8 @@ static void
 report_downloaded(const Archive *source)
 {
 	if (remote_archive != NULL && *source->backup.name != '\0')
-		ctl_complain("Downloaded %s/%s and the WAL after it", source->history, source->backup.name);
+		ctl_complain("Downloaded %s%s%s and the WAL after it", source->history,
+					 *source->history != '\0' ? "/" : "", source->backup.name);
 }
 
 uint64_t

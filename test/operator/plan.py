@@ -327,6 +327,8 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     if is_archive_seed(seed):
         return generate_for_archive(chooser, has_rclone)
     setup = choose_setup(chooser, has_etcd, has_old)
+    if seed % 2 and "from" not in setup:            # not a draw, which would change the seed's steps
+        setup["strict-security"] = "yes"
     enabled = choose_procedures(chooser, setup)
     procedures = Procedures(chooser, setup)
     mistake_rate, obedience = chooser.choice([0, 0.05, 0.15]), chooser.choice([0.3, 1])

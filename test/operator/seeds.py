@@ -31,7 +31,7 @@ def test_seed(program, directory, seeds):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [
-    "members=3 state=auto tls=yes members-file=yes: renew m3 other-ca; crash m3; start m3; force m3; write; "
+    "members=3 state=auto tls=yes strict-security=yes members-file=yes: renew m3 other-ca; crash m3; start m3; force m3; write; "
     "terminate m1; terminate m2; start m1; wipe m2; wipe m3; recover m1,m2,m3; write",
     "members=2 state=auto witness=yes forbid-bootstrap=yes: crash m1; write; write; crash m2; start m1; write; start m2; "
     "crash-witness; wipe m1; recover m1,m2; write"], ids=["tls-and-members-file", "witness"])

@@ -108,6 +108,8 @@ class World:
             machine.members_file = os.path.join(machine.directory, "members")
             machine.settings["shutdown-quorum-wait"] = 5 * 10**9 if "config" in self.setup else "5s"
         machine.has_config_file = "config" in self.setup
+        if "strict-security" in self.setup:
+            machine.settings["strict-security"] = True
         if "slow-transfer" in self.setup:
             machine.settings["snapshot-transfer-rate"] = 300000
         if "password" in self.setup:

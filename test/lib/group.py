@@ -28,6 +28,7 @@ class Group:
         self.path: Optional[str] = "/sys/fs/cgroup%s/%s" % ("/memory" if self.old else "", name)
         self.cores = "/sys/fs/cgroup/cpu/" + name      # version 1 has a tree of groups for each kind of limit
         self.blkio = "/sys/fs/cgroup/blkio/" + name
+        self.cpuacct = "/sys/fs/cgroup/cpuacct/" + name
         try:
             os.mkdir(self.path)
         except OSError:
@@ -65,6 +66,21 @@ class Group:
         with open(os.path.join(self.cores if self.old else self.path, "cpu.stat")) as f:
             return int(dict(map(str.split, f))["nr_throttled"])
 
+    def count_cpu(self) -> None:
+        """Enables cpu_seconds().  It must precede wrapper()."""
+        if self.old:
+            os.makedirs(self.cpuacct, exist_ok=True)
+
+    def cpu_seconds(self) -> float:
+        """Includes processes that have exited, and is not rounded to clock ticks."""
+        if not self.old:
+            return int(dict(map(str.split, self.read("cpu.stat").splitlines()))["usage_usec"]) / 1e6
+        with open(os.path.join(self.cpuacct, "cpuacct.usage")) as f:
+            return int(f.read()) / 1e9
+
+    def threads(self) -> list[int]:
+        return [int(word) for word in self.read("tasks" if self.old else "cgroup.threads").split()]
+
     def limit_iops(self, volume: str, writes: int) -> None:
         """Limits the writes per second to the device of this directory.  With version 1, the first call must precede wrapper()."""
         device = os.stat(volume).st_dev
@@ -75,7 +91,7 @@ class Group:
 
     def wrapper(self) -> list[str]:
         """Returns a command that executes its arguments in the group."""
-        places = [self.path, self.blkio] if os.path.exists(self.blkio) else [self.path]
+        places = [self.path, *filter(os.path.exists, (self.blkio, self.cpuacct))]
         return [word for place in places for word in ("/bin/sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', place)]
 
     def read(self, name: str) -> str:
@@ -119,7 +135,7 @@ class Group:
 
     def try_remove(self) -> bool:
         try:
-            for place in (self.cores, self.blkio, self.path or ""):
+            for place in (self.cores, self.blkio, self.cpuacct, self.path or ""):
                 if os.path.exists(place):
                     os.rmdir(place)
         except OSError:

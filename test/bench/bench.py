@@ -23,6 +23,7 @@ import corpus
 import cost
 import crowd
 import elections
+import everyday
 import history
 import large
 import learners
@@ -52,7 +53,8 @@ import recovering
 import uploads
 import watching
 
-PARTS = {"throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
+PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
+         "throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
          "recover": recovering.recovering,
          "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "scrubbing": scrubbing.scrubbing,

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import chart
+from everyday import COLUMNS, CPU, MEMORY, P99
 from large import WRITTEN_KEYS, WRITTEN_MEMORY, WRITTEN_VALUE
 from overload import LEASES, MULTIPLES, RECOVERY_LIMIT
 from table import number
@@ -22,7 +23,7 @@ HEADLINE = "Measured against etcd"      # in the README, before the generated li
 
 # Label, direction, part, and the name of the part's row.
 SECTIONS = {
-    "Throughput": (
+    "Peak throughput": (
         ("Gets/s, 100,000 keys", MORE, "scale-1x", "gets per second"),
         ("Gets/s, 1,000,000 keys", MORE, "scale-10x", "gets per second"),
         ("Puts/s, 100,000 keys", MORE, "scale-1x", "puts per second"),
@@ -118,6 +119,17 @@ def compared(heading: str, figures: Iterable[Figure]) -> str:
                  [[f.label, number(f.ours), number(f.other), ("**%s**" if (f.advantage() or 1) < 1 else "%s") % ratio(f.ours, f.other)] for f in figures])
 
 
+def everyday(rows: list[Any]) -> str:
+    """A result is named "load: column"."""
+    loads: dict[str, dict[str, str]] = {}
+    for what, ours, other in rows:
+        load, column = what.split(": ")
+        shown = [number(value) if value else "0" for value in (ours, other)]
+        cell = ("**%s**/%s" if ours > other else "%s/%s") % tuple(shown)
+        loads.setdefault(load, {})[column] = cell + (" = " + ratio(ours, other) if column == CPU else "")
+    return table(["Load", *COLUMNS], [[load, *(cells.get(column, "") for column in COLUMNS)] for load, cells in loads.items()])
+
+
 def comparison(parts: dict[str, Any]) -> tuple[str, str]:
     """Returns the tables and their chart."""
     sections = {heading: selected(parts, wanted) for heading, wanted in SECTIONS.items()}
@@ -174,18 +186,32 @@ def span(rows: Iterable[Any]) -> str:
     return low if low == high else "%s to %s" % (low, high)
 
 
+def everyday_headline(rows: list[Any]) -> str:
+    spans = tuple(span(row for row in rows if row[0].endswith(column)) for column in (CPU, P99, MEMORY))
+    return "Everyday Kubernetes load on three members with mTLS: %s times etcd's CPU time, %s times its p99 latency and %s times its memory." % spans
+
+
+def overload_headline(rows: list[Any]) -> str:
+    """One invalid run could be the worst, so it leaves no minimum to report."""
+    def retained(workloads: str) -> str:
+        values = [ours for what, ours, _ in rows if re.match("(%s),.*%% of peak" % workloads, what)]
+        return "an unmeasured share" if any(map(math.isnan, values)) else "at least %d%%" % min(values)
+    return "At ten times capacity, reconnects, puts and lists keep %s of their peak rate, and resumed watches %s." % (
+        retained("reconnect|put|list"), retained("watch"))
+
+
 def headline(results: dict[str, Any]) -> str:
     """The README's list.  Its wording must hold for any results."""
     parts = results["parts"]
     objects = [figure for figure in every_row(results, "corpus-quota") if figure.more_is_better]
     sustained = [row for row in parts["scale-10x"] if row[0] == "sustained puts per second"]
     full_reads = [row for row in parts["scaling"] if re.search(r": (HashKV|snapshot).*CPU ms$", row[0])]
-    retained = [ours for what, ours, _ in parts["overload"] if re.match(r"(reconnect|put|list),.*% of peak", what) and not math.isnan(ours)]
-    lines = ["Gets, puts, lists and watch events: %s times etcd's throughput." % span(selected(parts, SECTIONS["Throughput"])),
+    lines = [everyday_headline(parts["everyday"]),
+             "Peak throughput of gets, puts, lists and watch events, without TLS: %s times etcd's." % span(selected(parts, SECTIONS["Peak throughput"])),
              "Sustained puts on a million keys: %s times etcd's rate." % span(sustained),
              "A quota holds %s times as many Kubernetes objects, and %s times as much incompressible data." % (span(objects), span(parts["quota"])),
              "HashKV and snapshots take %s times etcd's CPU time." % span(full_reads),
-             "Reconnects, puts and lists keep at least %d%% of their peak rate at ten times the load." % min(retained, default=0)]
+             overload_headline(parts["overload"])]
     return "\n".join(textwrap.fill(line, 100, initial_indent="* ", subsequent_indent="  ") for line in lines)
 
 
@@ -202,6 +228,7 @@ def render(results: dict[str, Any], top: Path) -> dict[str, str]:
     parts = results["parts"]
     tables, svg = comparison(parts)
     blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
+              "everyday": everyday(parts["everyday"]),
               "results": tables,
               "corpus": "\n\n".join(compared(heading, every_row(results, part))
                                     for heading, part in (("Space", "corpus-quota"), ("Server CPU time per object (µs)", "corpus-cpu"))),

@@ -25,6 +25,7 @@ import common                          # noqa: F401 - puts test/lib on the path
 import corpus
 import crowd
 import elections
+import everyday
 import history
 import large
 import locking
@@ -71,6 +72,7 @@ def cluster_puts(args: argparse.Namespace) -> Iterator[table.Row]:
 
 
 PARTS: dict[str, Part] = {
+    "everyday": everyday.everyday,
     "scale-1x": scale.small,
     "scale-10x": scale.large,
     "cluster-put": cluster_puts,
@@ -170,6 +172,8 @@ def options() -> argparse.Namespace:
         p.error("--divide must be at least 1")
     if os.environ.get(overload.SELECTION):
         p.error("%s would leave the table incomplete: use it with make bench" % overload.SELECTION)
+    if os.environ.get(everyday.LENGTH):
+        p.error("%s would contradict the page: use it with make bench" % everyday.LENGTH)
     for name in () if args.render else ("server", "load"):
         if not os.access(getattr(args, name) or "", os.X_OK):
             p.error("--%s must name an executable" % name)

@@ -67,6 +67,11 @@ def test_shellcheck():
     run("shellcheck", "-x", "-f", "gcc", *scripts("(ba)?sh\\b"))
 
 
+def test_gofmt():
+    gofmt = shutil.which("gofmt") or missing("gofmt")
+    assert subprocess.check_output([gofmt, "-l", *source.files(r"\.go$")], text=True) == ""
+
+
 def test_ruff():
     """Debian has no package, so .ci/run installs a pinned version into build/."""
     run("build/ruff/bin/ruff", "check", "--no-cache", "--output-format", "concise", *python_files())

@@ -197,7 +197,7 @@ def overload_headline(rows: list[Any]) -> str:
         values = [ours for what, ours, _ in rows if re.match("(%s),.*%% of peak" % workloads, what)]
         return "an unmeasured share" if any(map(math.isnan, values)) else "at least %d%%" % min(values)
     return "At ten times capacity, reconnects, puts and lists keep %s of their peak rate, and resumed watches %s." % (
-        retained("reconnect|put|list"), retained("watch"))
+        retained("reconnect|put|list"), retained("watch|resume"))
 
 
 def headline(results: dict[str, Any]) -> str:

@@ -36,5 +36,5 @@ def test_everyday():
 
 @pytest.mark.parametrize("watch, shown", [(3.9, "at least 3%"), (math.nan, "an unmeasured share")])
 def test_overload_headline(watch, shown):
-    rows = [(run + ": % of peak at 10x", value, 0) for run, value in (("put, 2", 72), ("list, 2", 90), ("watch, 0.25", 85), ("watch, 2", watch))]
+    rows = [(run + ": % of peak at 10x", value, 0) for run, value in (("put, 2", 72), ("list, 2", 90), ("watch, 0.25", 85), ("resume, 2", watch))]
     assert evaluated("page.overload_headline(%r)" % rows).endswith("at least 72%% of their peak rate, and resumed watches %s." % shown)

@@ -10,6 +10,7 @@
  *		put			one transaction that puts KEYS keys
  *		list		gets the KEYS keys that "load fill" has put
  *		watch		watches them from the first revision, and cancels after KEYS events
+ *		resume		the same, but with different ranges, so that watches cannot share their reads
  *
  * Times are in milliseconds.  Each RATE (requests per second) is one step, which runs for WARM-UP,
  * is measured for SPAN, and prints a line of name=value pairs.  The steps follow without a pause.
@@ -92,6 +93,7 @@ typedef struct Counts
 } Counts;
 
 static Workload workload;
+static bool has_distinct_ranges;
 static int port;
 static char authority[32];
 static uint64_t deadline_ns = SECOND, warm_up_ns = SECOND, span_ns = 3 * SECOND;
@@ -157,6 +159,12 @@ make_bodies(void)
 	buffer_add(&login_body, start, put_prefix(start, end));
 	for (uint64_t i = 0; i < BODIES; i++)
 	{
+		if (has_distinct_ranges)
+		{
+			const uint8_t bound[] = {'k', 'e', 'z', (uint8_t) i};
+
+			range_end = put_field(put_field(range, 1, "key", 3), 2, bound, sizeof(bound));
+		}
 		if (workload == PUT)
 			end = put_transaction(at, i);
 		else if (workload == WATCH)
@@ -593,8 +601,9 @@ connect_lasting(void)
 does_not_return static void
 usage(void)
 {
-	fprintf(stderr, "usage: flood PORT reconnect|put|list|watch [-d MS] [-w MS] [-s MS] [-k N] "
-					"[-v N] [-r RATE -l MS] [-T FILE] RATE...\n");
+	fprintf(stderr,
+			"usage: flood PORT reconnect|put|list|watch|resume [-d MS] [-w MS] [-s MS] [-k N] "
+			"[-v N] [-r RATE -l MS] [-T FILE] RATE...\n");
 	exit(2);
 }
 
@@ -658,7 +667,9 @@ options(int argc, char **argv)
 	if (argc - optind < 3 || deadline_ns == 0 || span_ns == 0 || key_count == 0)
 		usage();
 	port = (int) number_of(argv[optind++]);
-	workload = workload_of(argv[optind++]);
+	has_distinct_ranges = strcmp(argv[optind], "resume") == 0;
+	workload = has_distinct_ranges ? WATCH : workload_of(argv[optind]);
+	optind++;
 	snprintf(authority, sizeof(authority), "127.0.0.1:%d", port);
 }
 

@@ -24,7 +24,7 @@ from table import Row, alone, beside
 from three import TIMES
 
 # Keys per request and bytes per value.  A request must cost a server about 100 times what it costs flood.c, which shares the machine.
-WORKLOADS = {"reconnect": (1, 64), "put": (128, 16), "list": (4000, 64), "watch": (2000, 16)}
+WORKLOADS = {"reconnect": (1, 64), "put": (128, 16), "list": (4000, 64), "watch": (2000, 16), "resume": (2000, 16)}
 # For the same reason, logins use the default bcrypt cost with two cores.  With a quarter core it would leave too few to count.
 BCRYPT_COSTS = {"0.25": 4, "2": 10}
 MULTIPLES = (1, 3, 10)
@@ -124,7 +124,7 @@ def started(program: str, workload: str, cores: str) -> Iterator[tuple[Cluster, 
 def prepare(args: argparse.Namespace, leader: Member, workload: str) -> tuple[tuple[str, str], ...] | None:
     """Writes what the workload reads.  Returns the metadata that other clients need."""
     keys, value_bytes = WORKLOADS[workload]
-    if workload in ("list", "watch"):
+    if workload in ("list", "watch", "resume"):
         load(args, leader, "fill", c=1, m=200, k=keys, v=value_bytes)
     if workload != "reconnect":
         return None

@@ -110,6 +110,7 @@ def test_brief_connections(server, stack):
         wait_until(is_pooled, "brief connections go to the pool")
         check(sum(forks) >= BRIEF_BURST, "only %d connections had a process" % sum(forks))
         check(is_dedicated(node, get(stack, node.client, "/version", "127.0.0.3")), "another address is pooled, too")
+        check(node.metrics()["rusd_forks_avoided_total"] > 0, "the rate limit is not counted")
 
 
 def test_brief_connections_of_many_addresses(server):
@@ -167,6 +168,10 @@ def test_order_in_a_backlog(server, certified, stack):
             check(current.recv(1), "a client that still waits was dropped")
             check(not is_dedicated(node, current), "a process was forked during a backlog")
         check(not select.select(crowd[1:20], [], [], 0)[0], "an old connection went first")
+        for one in crowd:
+            one.close()
+        counted = node.metrics()
+        check(counted["rusd_accept_backlog_total"] > 0 and counted["rusd_handshake_waits_total"] > 0, "the waits are not counted")
 
 
 def test_more_silent_than_descriptors(server, stack):

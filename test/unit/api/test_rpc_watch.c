@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "../fixtures/rpc_fixture.h"
+#include "base/ipc/latch.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/tree_work.h"
@@ -1240,6 +1241,324 @@ test_events_wait_for_cpu_time(void **state)
 	call_end(client);
 }
 
+/* ---- overload [rpc-28] ---- */
+
+/* Values are so long that each event is a message. */
+#define HISTORY 10
+#define HISTORY_VALUE_BYTES 17000
+#define RESUMED_MAX 400
+
+typedef struct Resumed
+{
+	Client *client; /* NULL: it has left */
+	uint64_t deadline_ns;
+	size_t events;
+} Resumed;
+
+/* Each gets another range, so that they cannot share their reads. */
+static Resumed
+resume_watch(void)
+{
+	static unsigned serial;
+	Resumed resumed = {.client = open_stream((Bytes){NULL, 0}), .deadline_ns = now_ns + SECOND};
+	char end[16];
+
+	snprintf(end, sizeof(end), "b%u", serial++);
+	(void) create_watch(resumed.client, "a", end, 2);
+	return resumed;
+}
+
+static bool
+read_event(Resumed *resumed)
+{
+	Status status;
+	Etcdserverpb__WatchResponse *response = take(resumed->client, &status);
+
+	if (response == NULL)
+	{
+		assert_int_equal(status, RUSD_AGAIN);
+		return false;
+	}
+	assert_int_equal(response->n_events, 1);
+	assert_int_equal(response->events[0]->kv->mod_revision, 2 + resumed->events++);
+	done(response);
+	return true;
+}
+
+/* Runs only the iterations that the backend asks for, and lets no time pass. */
+static void
+read_history(Resumed *resumed)
+{
+	for (int turns = 0; resumed->events < HISTORY; turns++)
+	{
+		assert_true(turns < 100);
+		if (read_event(resumed))
+			continue;
+		assert_true(front_next_due(rpc) <= now_ns);
+		pass();
+	}
+}
+
+static void
+test_resumed_finish_one_by_one(void **state)
+{
+	Resumed resumed[4];
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	for (int i = 0; i < 4; i++)
+		resumed[i] = resume_watch();
+	for (int i = 0; i < 3; i++)
+	{
+		pass();
+		pass();
+		assert_false(read_event(&resumed[i + 1]));
+		read_history(&resumed[i]);
+	}
+	for (int i = 0; i < 4; i++)
+		call_end(resumed[i].client);
+	assert_int_equal(rpc->area->counters[COUNTER_WATCHES_QUEUED], 3);
+	assert_int_equal(rpc->area->counters[COUNTER_WATCHES_ABANDONED], 1);
+}
+
+/*
+ * A watch arrives every 10 ms, and one message is sent in that time, round-robin.  That is 10 times
+ * the capacity.  Clients wait for 1 s, except `patient`.  Returns how many have caught up.
+ */
+static int
+flood_with_watches(Resumed *resumed, int patient)
+{
+	int good = 0, next = 0;
+
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	for (int count = 1; count <= RESUMED_MAX; count++)
+	{
+		resumed[count - 1] = resume_watch();
+		for (int i = 0; i < count; i++)
+		{
+			next = (next + 1) % count;
+			if (resumed[next].client != NULL && read_event(&resumed[next]))
+				break;
+		}
+		now_ns += SECOND / 100;
+		for (int i = 0; i < count; i++)
+			if (resumed[i].client != NULL &&
+				(resumed[i].events == HISTORY || count == RESUMED_MAX ||
+				 (i != patient && now_ns >= resumed[i].deadline_ns)))
+			{
+				good += resumed[i].events == HISTORY;
+				call_end(resumed[i].client);
+				resumed[i].client = NULL;
+			}
+	}
+	return good;
+}
+
+static void
+test_goodput_survives_overload(void **state)
+{
+	static Resumed resumed[RESUMED_MAX];
+
+	(void) state;
+	assert_in_range(flood_with_watches(resumed, -1), RESUMED_MAX / HISTORY * 9 / 10,
+					RESUMED_MAX / HISTORY);
+}
+
+static void
+test_patient_client_is_served(void **state)
+{
+	static Resumed resumed[RESUMED_MAX];
+
+	(void) state;
+	(void) flood_with_watches(resumed, 50);
+	assert_int_equal(resumed[50].events, HISTORY);
+}
+
+static void
+test_stalled_streams_delay_nobody(void **state)
+{
+	Resumed resumed[10];
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	for (int i = 0; i < 10; i++)
+		resumed[i] = resume_watch();
+	for (int i = 0; i < 9; i++)
+		resumed[i].client->is_blocked = true;
+	read_history(&resumed[9]);
+	pass();
+	assert_int_equal(front_next_due(rpc), UINT64_MAX);
+	for (int i = 0; i < 10; i++)
+	{
+		resumed[i].client->is_blocked = false;
+		read_history(&resumed[i]);
+		call_end(resumed[i].client);
+	}
+}
+
+static void
+test_long_catch_up_lets_others_start(void **state)
+{
+	Resumed slow, other;
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	slow = resume_watch();
+	other = resume_watch();
+	assert_int_equal(front_next_due(rpc), now_ns + SECOND);
+	later(SECOND);
+	read_history(&other);
+	read_history(&slow);
+	call_end(slow.client);
+	call_end(other.client);
+}
+
+/* [rpc-29] */
+static void
+test_live_events_come_first(void **state)
+{
+	Client *live = open_stream((Bytes){NULL, 0});
+	Resumed resumed;
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	(void) create_watch(live, "live", "", 0);
+	resumed = resume_watch();
+	for (int i = 0; i < 2 * HISTORY; i++)
+	{
+		put("live", "");
+		assert_int_equal(read_event(&resumed), i % 2);
+		done(receive(live));
+	}
+	call_end(live);
+	call_end(resumed.client);
+}
+
+static void
+test_queued_watch_delays_compaction(void **state)
+{
+	Resumed first, queued;
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	first = resume_watch();
+	queued = resume_watch();
+	assert_true(read_event(&first));
+	now_ns += SECOND - 1;
+	pass();
+	assert_int_equal(interests_oldest_unread(fixture->interests), 2);
+	call_end(queued.client);
+	pass();
+	assert_int_equal(interests_oldest_unread(fixture->interests), 3);
+	call_end(first.client);
+}
+
+static void
+test_input_comes_before_catching_up(void **state)
+{
+	Resumed first, queued;
+
+	(void) state;
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	first = resume_watch();
+	queued = resume_watch();
+	call_end(first.client);
+	for (int i = 0; i < 300; i++)
+	{
+		front_note_more_input(rpc);
+		pass();
+		assert_true(!read_event(&queued) || i > 100);
+	}
+	assert_int_equal(queued.events, HISTORY);
+	call_end(queued.client);
+}
+
+/* An iteration in the order of a session, which sends before it rests. */
+static bool
+iterate(Rpc *connection, Resumed *reader)
+{
+	bool has_read;
+
+	rpc = connection;
+	turn();
+	has_read = reader != NULL && read_event(reader);
+	front_rest(rpc);
+	return has_read;
+}
+
+/* Two connections of one process.  The first stops after `events` events. */
+static void
+compete(size_t events, bool closes)
+{
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Rpc *second = rpc, *first;
+	PageAccess access = fixture->reader;
+	Resumed ahead = {0}, behind;
+
+	put_large(HISTORY, HISTORY_VALUE_BYTES);
+	assert_true(slot_allocate(fixture->shm, &access.slot));
+	access.area = fixture->shm->areas[access.slot];
+	assert_int_equal(front_create(fixture->shm, access.slot, &access, &budget.budget, &first),
+					 RUSD_OK);
+	rpc = first;
+	now_ns = first->now_ns;
+	ahead.client = open_stream((Bytes){NULL, 0});
+	create.key = data_of(bytes_of("a"));
+	create.range_end = data_of(bytes_of("b"));
+	create.start_revision = 2;
+	send_create(ahead.client, &create);
+	pass();
+	turn();
+	done(receive(ahead.client));
+	rpc = second;
+	behind = resume_watch();
+	latch_reset(&fixture->shm->latches[second->slot]);
+	while (ahead.events < events)
+	{
+		assert_false(iterate(second, &behind));
+		assert_true(iterate(first, &ahead));
+	}
+	assert_int_equal(front_next_due(first), events < HISTORY ? 0 : UINT64_MAX);
+	if (closes)
+	{
+		call_end(ahead.client);
+		front_destroy(first);
+	}
+	else
+		(void) iterate(first, NULL);
+	assert_true(latch_is_set(&fixture->shm->latches[second->slot]));
+	rpc = second;
+	read_history(&behind);
+	call_end(behind.client);
+	if (closes)
+		return;
+	rpc = first;
+	call_end(ahead.client);
+	front_destroy(first);
+	rpc = second;
+}
+
+static void
+test_connections_catch_up_one_by_one(void **state)
+{
+	(void) state;
+	compete(HISTORY, false);
+}
+
+static void
+test_stalled_connection_delays_nobody(void **state)
+{
+	(void) state;
+	compete(2, false);
+}
+
+static void
+test_closed_connection_delays_nobody(void **state)
+{
+	(void) state;
+	compete(2, true);
+}
+
 int
 main(void)
 {
@@ -1257,6 +1576,17 @@ main(void)
 		TEST(test_resumed_without_memory),
 		TEST(test_events_wait_for_cpu_time),
 		TEST(test_long_history),
+		TEST(test_resumed_finish_one_by_one),
+		TEST(test_goodput_survives_overload),
+		TEST(test_patient_client_is_served),
+		TEST(test_stalled_streams_delay_nobody),
+		TEST(test_long_catch_up_lets_others_start),
+		TEST(test_live_events_come_first),
+		TEST(test_queued_watch_delays_compaction),
+		TEST(test_input_comes_before_catching_up),
+		TEST(test_connections_catch_up_one_by_one),
+		TEST(test_stalled_connection_delays_nobody),
+		TEST(test_closed_connection_delays_nobody),
 		TEST(test_previous_is_compacted),
 		TEST(test_overtaken_by_removal),
 		TEST(test_quiet_watch),

@@ -600,6 +600,13 @@ front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect)
 		rpc->batch_end = 0;
 }
 
+void
+front_note_more_input(Rpc *rpc)
+{
+	if (rpc->watches != NULL)
+		rpc->watches->catch_up.input_turn = rpc->turn + 1;
+}
+
 uint64_t
 front_next_due(const Rpc *rpc)
 {

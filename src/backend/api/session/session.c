@@ -66,8 +66,9 @@
 #define PAGE_POLL_MS 100
 /* A wait for the disk counts less than CPU time, because gets fetch their pages in batches. */
 #define NS_PER_WORK 1000
-/* One TLS record.  A pooled connection holds this much while its client does not read. */
-#define POOLED_OUTPUT_BYTES (16 * 1024)
+#define TLS_RECORD_BYTES (16 * 1024)
+/* A pooled connection holds this much while its client does not read. */
+#define POOLED_OUTPUT_BYTES TLS_RECORD_BYTES
 
 /*
  * The kernel gives these buffers a page of memory only when the page is first used.  So a
@@ -456,6 +457,9 @@ session_receive(Session *session)
 		(void) session_read_clock(session);
 	net_session_set_input_age(session->net, input.age_ns);
 	front_note_input(session->rpc, input.age_ns, input.is_abandoned);
+	/* A TLS read may return only one record. */
+	if ((uint64_t) got >= Min(most, TLS_RECORD_BYTES))
+		front_note_more_input(session->rpc);
 	status = net_session_receive(session->net, in_buffer, (size_t) got, session->now_ns);
 	(void) session_take_events(session);
 	if (status == RUSD_END)

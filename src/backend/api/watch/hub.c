@@ -12,6 +12,8 @@
 /* So many watches are a crowd.  An API server of Kubernetes usually has fewer, one for each resource. */
 #define CROWD 250
 #define CROWDED_NS UINT64_C(100000000)
+/* While watches are queued, WatchHub.unsent is a lower bound that is raised at this interval. */
+#define UNSENT_INTERVAL_NS UINT64_C(500000000)
 
 /* ==== places ==== */
 
@@ -50,6 +52,8 @@ list_of(Watch *watch)
 		case WATCH_WAITING:
 		case WATCH_SEARCHED:
 			return &watch->group->waiting[watch->place];
+		case WATCH_QUEUED:
+			return &watch->stream->hub->catch_up.queued;
 		case WATCH_DUE:
 			return &watch->stream->due;
 		case WATCH_BEHIND:
@@ -69,7 +73,9 @@ count_place(const Watch *watch, uint32_t by)
 		hub->waiting[watch->place] += by;
 	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED)
 		hub->late += by;
-	if (unlikely(hub->late >= CROWD))
+	if (unlikely(watch->place == WATCH_QUEUED))
+		hub->catch_up.queued_count += by;
+	if (unlikely(hub->late - hub->catch_up.queued_count >= CROWD))
 		hub->crowded_until_ns = hub->rpc->now_ns + CROWDED_NS;
 }
 
@@ -115,6 +121,8 @@ watch_to_place(Watch *watch, WatchPlace place)
 		watch_plan_drop(watch);
 	watch->place = place;
 	enter_list(watch);
+	if (unlikely(watch->since_ns != 0))
+		catch_up_moved(watch);
 }
 
 void
@@ -167,8 +175,12 @@ watch_stream_may_read(WatchStream *stream)
 static void
 watch_is_concerned(Watch *watch, int64_t revision)
 {
+	WatchHub *hub = watch->stream->hub;
 	bool is_first = watch->stream->due.first == NULL;
 
+	hub->catch_up.has_live_events |= !watch->is_catching_up;
+	if (revision > 0)
+		hub->unsent = Min(hub->unsent, revision);
 	watch->position = revision;
 	watch->last = watch->known = 0;
 	watch_to_place(watch, WATCH_DUE);
@@ -335,6 +347,8 @@ watch_end(Watch *watch)
 	Watch **at = hub_bucket_of(stream, watch->wish.id);
 
 	count_watch(stream, -1);
+	if (watch->since_ns != 0)
+		catch_up_abandon(watch);
 	while (*at != watch)
 		at = &(*at)->chain;
 	*at = watch->chain;
@@ -769,6 +783,12 @@ watch_hub_begin(Watch *watch)
 	watch->position = start;
 	if (!watch->is_catching_up)
 		watch_to_place(watch, WATCH_WAITING);
+	else if (catch_up_needs_admission(watch))
+	{
+		watch->since_ns = hub->rpc->now_ns;
+		hub->unsent = Min(hub->unsent, start);
+		watch_to_place(watch, WATCH_QUEUED);
+	}
 	else
 		/*
 		 * If the watch wants to start at a compacted revision, it must be cancelled (WATCH-23).
@@ -812,6 +832,18 @@ notify_streams(WatchHub *hub)
 	}
 }
 
+/* `begun` watches have begun in this iteration. */
+static void
+admit_queued(WatchHub *hub, uint32_t begun)
+{
+	for (Watch *watch = catch_up_admit(hub); watch != NULL; watch = watch->next_found)
+		watch_is_concerned(watch, watch->position);
+	for (const Watch *watch = hub->catch_up.queued.last;
+		 begun > 0 && watch != NULL && watch->since_ns == hub->rpc->now_ns;
+		 watch = watch->previous, begun--)
+		count(hub->rpc->area, COUNTER_WATCHES_QUEUED, 1);
+}
+
 void
 watches_turn(Rpc *rpc)
 {
@@ -831,8 +863,11 @@ watches_turn(Rpc *rpc)
 	for (const Watch *watch = hub->asked.first; is_heard(hub, watch); watch = watch->next)
 		heard++;
 	watch_hub_look(hub);
-	for (; heard > 0 && !hub->is_behind; heard--)
+	for (uint32_t i = 0; i < heard && !hub->is_behind; i++)
 		watch_hub_begin(hub->asked.first);
+	catch_up_begin_turn(hub);
+	if (unlikely(hub->catch_up.queued.first != NULL))
+		admit_queued(hub, heard);
 	build_plans(hub);
 	search_history(hub);
 	if (hub->tick_ns <= rpc->now_ns)
@@ -870,6 +905,7 @@ watches_rest(Rpc *rpc)
 
 	if (hub == NULL)
 		return;
+	catch_up_rest(hub);
 	/*
 	 * Find the oldest revision whose events must still be sent.  A compaction waits until they are
 	 * sent, but only for a limited time (WATCH-32).  This revision may be far below hub->seen,
@@ -878,9 +914,11 @@ watches_rest(Rpc *rpc)
 	 * If clients are slow, it takes long to look at all watches that have something to send.  So the
 	 * result is kept until a watch gets another WatchPlace.
 	 */
-	if (hub->has_moved)
+	if (hub->has_moved &&
+		(hub->catch_up.queued.first == NULL || rpc->now_ns >= hub->unsent_ns + UNSENT_INTERVAL_NS))
 	{
-		hub->unsent = oldest_of(&hub->behind, INT64_MAX);
+		hub->unsent_ns = rpc->now_ns;
+		hub->unsent = oldest_of(&hub->behind, oldest_of(&hub->catch_up.queued, INT64_MAX));
 		for (const WatchStream *stream = hub->streams; stream != NULL; stream = stream->next)
 			hub->unsent = oldest_of(&stream->due, hub->unsent);
 		hub->has_moved = false;
@@ -906,6 +944,7 @@ uint64_t
 watches_due(const Rpc *rpc)
 {
 	const WatchHub *hub = rpc->watches;
+	uint64_t due_ns, catch_up_ns;
 
 	if (hub == NULL)
 		return UINT64_MAX;
@@ -919,7 +958,9 @@ watches_due(const Rpc *rpc)
 	/* A watch falls behind while its stream is flushed, which is after watches_turn(). */
 	if (!hub->is_searching && hub->behind.first != NULL)
 		return 0;
-	return Min(hub->woken == NULL ? UINT64_MAX : hub->woken_ns, Min(hub->due_ns, hub->tick_ns));
+	catch_up_ns = catch_up_due(hub);
+	due_ns = Min(hub->woken == NULL ? UINT64_MAX : hub->woken_ns, Min(hub->due_ns, hub->tick_ns));
+	return Min(due_ns, catch_up_ns);
 }
 
 /* ---- the hub ---- */
@@ -943,6 +984,8 @@ watch_hub(Rpc *rpc, WatchHub **result)
 	}
 	hub->rpc = rpc;
 	TAILQ_INIT(&hub->plans);
+	TAILQ_INIT(&hub->catch_up.running);
+	hub->unsent = INT64_MAX;
 	hub->is_behind = hub->has_moved = true;
 	hub->due_ns = hub->tick_ns = UINT64_MAX;
 	*result = rpc->watches = hub;
@@ -954,6 +997,8 @@ watches_free(Rpc *rpc)
 {
 	if (rpc->watches == NULL)
 		return;
+	/* All watches have ended, so this gives up the token and any claim to it. */
+	catch_up_rest(rpc->watches);
 	interest_destroy(rpc->watches->interest);
 	free(rpc->watches);
 	rpc->budget->give(rpc->budget, sizeof(*rpc->watches));

@@ -26,6 +26,8 @@
 #define CHANGES_A_REVISION 4000
 /* A resumed watch that finds no event in this many changes waits for the shared search or a plan. */
 #define CHANGES_WITHOUT_EVENT 128
+/* With its headers, such a batch fits one HTTP/2 frame and the output of a pooled connection. */
+#define CATCH_UP_BATCH_BYTES 16100
 
 /* ---- the batch ---- */
 
@@ -163,6 +165,9 @@ watch_read(Watch *watch, const Snapshot *snapshot, size_t room)
 	BatchRead read = {.watch = watch, .batch = batch, .room = (uint32_t) Min(room, BATCH_BYTES)};
 	Status status;
 
+	/* Watches that were admitted together stay in step only if their batches end at the same revisions. */
+	if (unlikely(watch->is_running))
+		read.room = CATCH_UP_BATCH_BYTES;
 	/*
 	 * The batch may have the events for this watch already, because a watch with the same keys and
 	 * options has just read from the same revision.  A compaction since then may have removed
@@ -559,6 +564,25 @@ give_batch(Watch *watch, const Output *out)
 	return status;
 }
 
+/* Returns the watch that reads next, or NULL if the stream must wait [rpc-29]. */
+static Watch *
+next_due(WatchStream *stream)
+{
+	WatchHub *hub = stream->hub;
+	Watch *watch = stream->due.first;
+
+	if (likely(!hub->catch_up.is_paused))
+	{
+		hub->catch_up.has_read |= watch->is_catching_up;
+		return watch;
+	}
+	for (; watch != NULL && watch->is_catching_up; watch = watch->next)
+		work_charge(hub->rpc, 1);
+	if (watch == NULL)
+		watch_stream_wake(stream, 0);
+	return watch;
+}
+
 static Status
 next_events(WatchStream *stream, const Output *out)
 {
@@ -567,9 +591,11 @@ next_events(WatchStream *stream, const Output *out)
 
 	while (status == RUSD_AGAIN && stream->due.first != NULL && watch_stream_may_read(stream))
 	{
-		Watch *watch = stream->due.first;
+		Watch *watch = next_due(stream);
 		SharedSnapshot *shared;
 
+		if (watch == NULL)
+			break;
 		status = snapshot_current(rpc, &shared);
 		if (status == RUSD_AGAIN)
 		{
@@ -709,6 +735,7 @@ watch_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
 {
 	WatchStream *stream = (WatchStream *) source;
 
+	stream->hub->catch_up.has_read |= stream->due.first != NULL && stream->due.first->is_running;
 	*got = bytes_take(&stream->rest, buffer, max);
 	if (*got == 0)
 		return ends_with(stream, watch_large_pull(stream, buffer, max, got));

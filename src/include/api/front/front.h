@@ -55,6 +55,8 @@ extern bool front_has_backlog(const Rpc *rpc);
  * If `is_suspect`, new calls start only in the next iteration, so that the session can drop them.
  */
 extern void front_note_input(Rpc *rpc, uint64_t age_ns, bool is_suspect);
+/* The last read has probably left input in the socket. */
+extern void front_note_more_input(Rpc *rpc);
 /* Returns when front_turn() must be called again, in monotonic ns.  0: at once. */
 extern uint64_t front_next_due(const Rpc *rpc);
 extern bool front_is_busy(const Rpc *rpc);

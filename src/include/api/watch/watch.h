@@ -11,19 +11,20 @@
  *	ASKED		the applier has been told the range of the watch, but does not look for changes in it yet (ipc/interest.h)
  *	WAITING		the watch has had all events up to the revision WatchHub.seen.  Each turn looks at newer changes, once for all
  *				watches in this place, and finds those that a change concerns
+ *	QUEUED		the watch begins in the past, and waits until it may catch up (catchup.c)
  *	DUE			the watch has to read on from its position, up to seen
  *	BEHIND		the watch has to read on, but has found nothing at its position: the next search looks further
  *	SEARCHED	a search walks over the history up to seen, once for all watches in this place
  *	COMPACTED	the revisions that the watch needs are compacted (WATCH-30); it keeps its id until the client cancels it
  *
- * A watch that begins in the past starts as DUE.  A watch whose client is slow stays DUE.
+ * A watch whose client is slow stays DUE.
  *
  * A call can also wait for a change, although no client watches the key.  For that it has a stream
  * of watches that sends nothing (ChangeWait).
  *
  * Each file calls only those that come after it: watch.c (requests), stream.c (what a stream
- * sends), hub.c (the places above, which watches a change concerns, and the turn), plan.c (which
- * revisions a watch may skip).
+ * sends), hub.c (the places above, which watches a change concerns, and the turn), catchup.c (which
+ * resumed watches may read), plan.c (which revisions a watch may skip).
  *
  * src/include/api/watch/watch.h
  */
@@ -56,6 +57,7 @@ typedef enum WatchPlace
 	WATCH_WAITING,
 	WATCH_SEARCHED,
 	WATCH_ASKED,
+	WATCH_QUEUED,
 	WATCH_DUE,
 	WATCH_BEHIND,
 	WATCH_COMPACTED,
@@ -126,7 +128,10 @@ struct Watch
 	Watch *next_found;    /* the next watch that the present search has found */
 	uint64_t ticket;      /* while ASKED: the ticket from interest_add() */
 	WatchAnswer *created; /* while ASKED: the answer to the client's request, which must wait */
-	uint8_t place;        /* a WatchPlace */
+	uint64_t since_ns;    /* when it was queued, and later when it was admitted; 0: neither */
+	TAILQ_ENTRY(Watch) running_link;
+	bool is_running; /* it is in CatchUp.running */
+	uint8_t place;   /* a WatchPlace */
 	/* the watch still reads old events: it has begun at an old revision, or was too slow */
 	bool is_catching_up;
 	/* events were sent since the last notification of progress was due (WATCH-51) */
@@ -164,6 +169,26 @@ typedef struct SearchPause
 	uint64_t sub;
 } SearchPause;
 
+/* Admission of resumed watches (catchup.c). */
+typedef struct CatchUp
+{
+	WatchList queued;            /* oldest first */
+	TAILQ_HEAD(, Watch) running; /* recently admitted watches that are DUE */
+	uint32_t queued_count;
+	uint64_t impatient_until_ns; /* a client has recently left before its watch had caught up */
+	TAILQ_ENTRY(WatchHub) link;  /* among the connections that wait for the token */
+	bool wants_token;
+	uint32_t limit;
+	uint32_t admissions;
+	uint32_t turn;        /* the latest iteration that filled the limit */
+	uint32_t input_turn;  /* the iteration after the latest read that left input in the socket */
+	uint32_t deferrals;   /* to such input, since the last admission */
+	bool is_paused;       /* lagging watches do not read in this iteration */
+	bool has_live_events; /* an up-to-date watch has become DUE since the last iteration */
+	bool has_read;        /* a lagging watch has read in this iteration */
+	bool has_yielded;     /* they have not read since they were last paused */
+} CatchUp;
+
 struct WatchHub
 {
 	Rpc *rpc;
@@ -174,6 +199,7 @@ struct WatchHub
 	uint32_t stream_count;
 	WatchList asked; /* all watches that are ASKED, in the order of their requests */
 	WatchList behind;
+	CatchUp catch_up;
 	/* how many watches are WAITING, and how many watches are SEARCHED */
 	uint32_t waiting[WATCH_SEARCHED + 1];
 	uint32_t late;             /* how many watches still have something to read */
@@ -182,7 +208,8 @@ struct WatchHub
 	int64_t unsent;            /* the oldest revision that a watch still has to send */
 	/* a watch has changed its place, so `unsent` must be computed again */
 	bool has_moved;
-	Watch *found; /* watches that the present search has found */
+	uint64_t unsent_ns; /* when it was last computed */
+	Watch *found;       /* watches that the present search has found */
 	uint32_t found_count;
 	SearchPause paused[WATCH_SEARCHED + 1];
 	int64_t searched; /* the search of the history has reached this revision */
@@ -278,6 +305,22 @@ extern bool watch_plan_covers(const Watch *watch, int64_t revision);
 /* Returns the first revision from this one on that may have events for the watch. */
 extern int64_t watch_plan_next(const Watch *watch, int64_t revision);
 extern void watch_plan_drop(Watch *watch);
+
+/* ---- catchup.c ---- */
+/* Must this watch, which begins in the past, pass through the queue? */
+extern bool catch_up_needs_admission(const Watch *watch);
+/* Call it after a watch with a nonzero since_ns has changed its place. */
+extern void catch_up_moved(Watch *watch);
+/* Sets is_paused.  Call it once per iteration, after looking for new changes. */
+extern void catch_up_begin_turn(WatchHub *hub);
+/* Returns the queued watches that must now become DUE, linked by next_found. */
+extern Watch *catch_up_admit(WatchHub *hub);
+/* Passes on the token if this connection cannot use it.  Call it after each iteration. */
+extern void catch_up_rest(WatchHub *hub);
+/* Call it before a watch with a nonzero since_ns ends. */
+extern void catch_up_abandon(const Watch *watch);
+/* Returns when to call catch_up_admit() again. */
+extern uint64_t catch_up_due(const WatchHub *hub);
 
 /* ---- hub.c: the places of watches ---- */
 /*

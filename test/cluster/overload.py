@@ -1,4 +1,4 @@
-"""The accept queue: which connections cost a process, and who goes first when too many come.
+"""Overload: which connections cost a process, and which connections and watches go first when too many come.
 
 test/cluster/overload.py
 """
@@ -10,11 +10,12 @@ import resource
 import select
 import socket
 import ssl
+import struct
 
 import pytest
 
 from cluster import Cluster
-from frames import PREFACE
+from frames import PREFACE, SETTINGS, WINDOW, WINDOW_UPDATE, Frames, frame
 from node import DEDICATED, PATIENCE, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
 
 pytestmark = pytest.mark.smoke
@@ -252,3 +253,22 @@ def test_default_follows_the_cores(server):
         node.start()
         sizes = next(json.loads(line) for line in node.log() if "maximum memory use" in line)
         check(sizes["max-dedicated-backends"] == min(max(sizes["memory-bytes"] >> 25, 8), 16), "logged: %s" % sizes)
+
+
+@pytest.mark.parametrize("dedicated", [0, 8])
+def test_resumed_watches_pass_stalled_streams(server, stack, dedicated):
+    """[rpc-28] Streams without a send window hold up no other watch, and catch up once they get one."""
+    with Node(server, ["--max-dedicated-backends=%d" % dedicated]) as node:
+        client = stack.enter_context(contextlib.closing(Client(node.endpoint)))
+        for _ in range(20):
+            client.put(b"a", b"value")
+        raw = stack.enter_context(Frames(node.client))
+        raw.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)))
+        streams = [raw.open("Watch/Watch", client.message("WatchRequest", create_request={"key": b"a", "range_end": b"b%d" % number, "start_revision": 2}))
+                   for number in range(200)]
+        wait_until(lambda: node.metrics()["rusd_watches_queued_total"] == len(streams), "the watches are queued")
+        for stream in (streams.pop(100), *streams):
+            raw.socket.sendall(frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", WINDOW)))
+            raw.read(lambda stream=stream: len(raw.messages[stream]) == 2, "the watch catches up")
+            events = client.message("WatchResponse").FromString(raw.messages[stream][1]).events
+            check([event.kv.mod_revision for event in events] == list(range(2, 22)), "events are missing")

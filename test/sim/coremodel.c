@@ -661,7 +661,8 @@ model_end_turn(Model *model, Member *member)
 								.position = member->position,
 								.hard_state = hard_state});
 	}
-	model_step(model, member, &(RaftEvent){.kind = RAFT_TURN});
+	model_step(model, member,
+			   &(RaftEvent){.kind = RAFT_TURN, .is_prompt = member->raft.round % 4 != 0});
 	/* Held ones that were promised a batch that did not come wait for the next. */
 	for (size_t i = 0; i < member->outbox.count; i++)
 		member->outbox.packets[i]->message.depends_on =

@@ -77,6 +77,71 @@ a_voter_that_asks_for_a_read_index_confirms_it(void **state)
 	assert_non_null(said(&world, MESSAGE_HEARTBEAT, B));
 }
 
+#define ASKED_A 1U
+#define ASKED_B 2U
+
+/* Returns the members to which the turn sends a heartbeat. */
+static unsigned
+asked_in_turn(World *world, bool is_prompt)
+{
+	step(world, (RaftEvent){.kind = RAFT_TURN, .is_prompt = is_prompt});
+	return (said(world, MESSAGE_HEARTBEAT, A) != NULL ? ASKED_A : 0) |
+		   (said(world, MESSAGE_HEARTBEAT, B) != NULL ? ASKED_B : 0);
+}
+
+static unsigned
+asked_for_read(World *world)
+{
+	assert_int_equal(step(world, (RaftEvent){.kind = RAFT_READ})->read_count, 0);
+	return asked_in_turn(world, true);
+}
+
+/* Returns the number of reads that the response confirms. */
+static uint32_t
+respond_to_round(World *world, uint64_t member)
+{
+	receive(world, (RaftMessage){.kind = MESSAGE_HEARTBEAT_ANSWER,
+								 .from = member,
+								 .term = 4,
+								 .round = world->raft.round,
+								 .index = 11});
+	return world->update.read_count;
+}
+
+/* [raft-28] */
+static void
+rounds_for_reads_are_hedged(void **state)
+{
+	const unsigned all = ASKED_A | ASKED_B;
+	World world = {0};
+
+	(void) state;
+	lead_three(&world);
+	acknowledge(&world, A, 11);
+	assert_int_equal(asked_for_read(&world), all);
+	assert_int_equal(respond_to_round(&world, B), 1);
+	assert_int_equal(respond_to_round(&world, A), 0);
+	step(&world, TICK);
+	assert_non_null(said(&world, MESSAGE_HEARTBEAT, A));
+	assert_int_equal(asked_for_read(&world), ASKED_B);
+
+	/* B stalls.  All are asked, once. */
+	assert_int_equal(asked_in_turn(&world, true), 0);
+	assert_int_equal(asked_in_turn(&world, false), all);
+	assert_int_equal(asked_in_turn(&world, false), 0);
+	assert_int_equal(respond_to_round(&world, A), 1);
+	assert_int_equal(asked_in_turn(&world, false), 0);
+
+	/* A late round selects nobody. */
+	assert_int_equal(asked_for_read(&world), all);
+	assert_int_equal(respond_to_round(&world, A), 1);
+	assert_int_equal(asked_for_read(&world), ASKED_A);
+
+	/* New reads restart the timer, so they must not wait for the same member. */
+	assert_int_equal(asked_for_read(&world), all);
+	assert_int_equal(respond_to_round(&world, B), 2);
+}
+
 /* [raft-11] LEASE-23, LEASE-33: a majority must confirm the leader before it answers about leases. */
 static void
 a_leader_confirms_before_it_speaks_of_leases(void **state)
@@ -233,6 +298,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_read_waits_for_a_round_of_its_own),
 		cmocka_unit_test(a_voter_that_asks_for_a_read_index_confirms_it),
+		cmocka_unit_test(rounds_for_reads_are_hedged),
 		cmocka_unit_test(a_leader_confirms_before_it_speaks_of_leases),
 		cmocka_unit_test(what_a_leader_decided_gets_an_index_in_its_term_or_none),
 		cmocka_unit_test(news_of_a_commit_are_not_answered),

@@ -300,7 +300,6 @@ count_moves(const Consensus *c)
 Status
 consensus_step(Consensus *c, uint64_t *sleep_ns)
 {
-	RaftEvent turn_ends = {.kind = RAFT_TURN};
 	uint64_t moves_before = count_moves(c);
 	uint64_t end_before = c->append.wal.position;
 	bool did, ticked;
@@ -333,8 +332,7 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 
 	/* Closes the batch of this turn.  Then the messages that waited for it may leave. */
 	append_finish(c);
-	turn_ends.holds_news = outbox_holds_news(c);
-	core_step(c, &turn_ends);
+	*sleep_ns = outbox_end_turn(c);
 	outbox_release(c, c->append.wal.position);
 	append_mark(c, handover_is_leaving(c));
 
@@ -343,15 +341,13 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 		stalls_publish(c);
 	did |= tell_control(c);
 	pages_publish(c);
-	*sleep_ns = c->next_tick_ns - c->now_ns;
+	*sleep_ns = Min(*sleep_ns, c->next_tick_ns - c->now_ns);
 	if (c->index_limit != BACKPRESSURE_UNLIMITED)
 	{
 		count(c->shm->areas[PROC_RAFT], COUNTER_BACKPRESSURE, 1);
 		*sleep_ns = Min(*sleep_ns, BACKPRESSURE_TICK_NS);
 	}
 	*sleep_ns = Min(*sleep_ns, fairqueue_sleep_ns(c));
-	if (turn_ends.holds_news)
-		*sleep_ns = Min(*sleep_ns, c->outbox.news_ns + NEWS_NS - c->now_ns);
 	/*
 	 * If the proposals of own clients came first, messages with entries had to wait.  If room is
 	 * left for them, the next turn begins at once.

@@ -283,7 +283,8 @@ typedef struct Outbox
 	RaftMessage waiting[OUTBOX_MAX];
 	/* Since when this leader keeps the news of a commit from the others.  0: it keeps none. */
 	uint64_t news_ns;
-	uint64_t asked_ns; /* when another member last asked this leader for a client */
+	uint64_t asked_ns;     /* when another member last asked this leader for a client */
+	uint64_t round_due_ns; /* when the round that reads wait for is late; 0: none waits */
 } Outbox;
 
 typedef struct Core
@@ -350,7 +351,8 @@ extern void outbox_send(Consensus *c, PeerMessage *message);
  * answer is true, raft must have another turn when NEWS_NS have passed since outbox.news_ns.
  */
 #define NEWS_NS UINT64_C(1000000)
-extern bool outbox_holds_news(Consensus *c);
+/* Ends the core's turn.  Returns the time until a message that it holds back is due. */
+extern uint64_t outbox_end_turn(Consensus *c);
 
 /*
  * Hands over the leadership of a leader with a full disk.  To be called in each turn before any

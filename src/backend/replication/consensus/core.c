@@ -26,6 +26,8 @@
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
+/* The longest that a slow follower can delay a read [raft-28]. */
+#define HEDGE_NS UINT64_C(1000000)
 /* A conflict recurs with each heartbeat. */
 #define CONFLICT_LOG_INTERVAL_NS UINT64_C(10000000000)
 
@@ -146,7 +148,7 @@ outbox_send(Consensus *c, PeerMessage *message)
  * write.  So the news wait a moment for the next entries.  They do not wait while clients of other
  * members write or read, because these clients would wait too.
  */
-bool
+static bool
 outbox_holds_news(Consensus *c)
 {
 	Outbox *outbox = &c->outbox;
@@ -158,6 +160,26 @@ outbox_holds_news(Consensus *c)
 	else if (outbox->news_ns == 0)
 		outbox->news_ns = c->now_ns;
 	return outbox->news_ns != 0;
+}
+
+uint64_t
+outbox_end_turn(Consensus *c)
+{
+	Outbox *outbox = &c->outbox;
+	const Raft *raft = &c->raft;
+	RaftEvent turn = {.kind = RAFT_TURN,
+					  .holds_news = outbox_holds_news(c),
+					  .is_prompt = outbox->round_due_ns == 0 || c->now_ns < outbox->round_due_ns};
+	uint64_t due_ns = turn.holds_news ? outbox->news_ns + NEWS_NS : UINT64_MAX;
+
+	if (raft->round_wanted)
+		outbox->round_due_ns = c->now_ns + HEDGE_NS;
+	core_step(c, &turn);
+	if (raft->read_count == 0)
+		outbox->round_due_ns = 0;
+	else if (raft->round_is_partial && outbox->round_due_ns > c->now_ns)
+		due_ns = Min(due_ns, outbox->round_due_ns);
+	return due_ns - c->now_ns;
 }
 
 /* ==== what follows from a step ==== */

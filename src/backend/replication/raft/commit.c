@@ -251,6 +251,14 @@ answer_read(Raft *raft, const RaftPendingRead *read, uint64_t index, RaftUpdate 
 	return true;
 }
 
+static void
+note_first_majority(Raft *raft)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		raft->progress[i].was_first =
+			raft_is_voter(raft, i) && raft->progress[i].acked_round == raft->round;
+}
+
 void
 raft_confirm_reads(Raft *raft, RaftUpdate *update)
 {
@@ -265,6 +273,8 @@ raft_confirm_reads(Raft *raft, RaftUpdate *update)
 
 		if (read->round > round || !answer_read(raft, read, read->index, update))
 			raft->reads[kept++] = *read;
+		else if (read->round == raft->round)
+			note_first_majority(raft);
 	}
 	raft->read_count = kept;
 }

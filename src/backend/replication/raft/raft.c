@@ -511,8 +511,7 @@ raft_step(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		case RAFT_TURN:
 			if (raft->role != ROLE_LEADER || raft->configuration.member_count == 1)
 				break;
-			if (raft->round_wanted)
-				raft_send_heartbeats(raft, update);
+			raft_send_read_round(raft, event->is_prompt, update);
 			raft_send_appends(raft, event->holds_news, update);
 			break;
 		case RAFT_READ:

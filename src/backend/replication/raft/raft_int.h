@@ -171,6 +171,7 @@ raft_floor_bars(const Raft *raft)
 }
 
 /* ---- send.c: what a leader sends to the other members --------------------------------------- */
+extern void raft_send_read_round(Raft *raft, bool is_prompt, RaftUpdate *update);
 extern void raft_send_appends(Raft *raft, bool holds_news, RaftUpdate *update);
 extern void raft_send_heartbeats(Raft *raft, RaftUpdate *update);
 /* Finds out whether the entries in flight are lost, without sending them again. */

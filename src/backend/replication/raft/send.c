@@ -244,9 +244,10 @@ raft_send_last(Raft *raft, uint64_t member_id, RaftUpdate *update)
  * Begins a new round of heartbeats.  The answers show whether this member still leads (Raft 6.4),
  * and which members have not received their entries.
  */
-void
-raft_send_heartbeats(Raft *raft, RaftUpdate *update)
+static void
+send_round(Raft *raft, bool is_partial, RaftUpdate *update)
 {
+	raft->round_is_partial = is_partial;
 	raft->round++;
 	raft->round_wanted = false;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
@@ -254,7 +255,8 @@ raft_send_heartbeats(Raft *raft, RaftUpdate *update)
 		RaftProgress *progress = &raft->progress[i];
 		RaftMessage *message;
 
-		if (progress->id == raft->member_id || raft_is_witness(raft, i))
+		if (progress->id == raft->member_id || raft_is_witness(raft, i) ||
+			(is_partial && !progress->was_first))
 			continue;
 		message = raft_message(raft, update, MESSAGE_HEARTBEAT, progress->id);
 		message->round = raft->round;
@@ -267,4 +269,26 @@ raft_send_heartbeats(Raft *raft, RaftUpdate *update)
 				message->commit_index = message->commit_term = 0;
 		}
 	}
+}
+
+void
+raft_send_heartbeats(Raft *raft, RaftUpdate *update)
+{
+	send_round(raft, false, update);
+}
+
+/* [raft-28] A hedged request: asks the majority that responded first last time, and all if it is late. */
+void
+raft_send_read_round(Raft *raft, bool is_prompt, RaftUpdate *update)
+{
+	bool knows_majority = false;
+
+	if (is_prompt && !raft->round_wanted)
+		return;
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		knows_majority |= raft->progress[i].was_first;
+	if (raft->round_wanted || (raft->round_is_partial && raft->read_count > 0))
+		send_round(raft, is_prompt && knows_majority, update);
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		raft->progress[i].was_first = false;
 }

@@ -230,6 +230,7 @@ typedef struct RaftEvent
 	uint64_t member;  /* used in TRANSFER and SNAPSHOT_SENT */
 	uint64_t read_id; /* READ: id of the earlier READ that this one repeats; 0: none */
 	bool failed;      /* used in SNAPSHOT_SENT and SNAPSHOT_INSTALLED */
+	bool is_prompt;   /* TURN: the latest round for reads is not late [raft-28] */
 	bool holds_news;  /* TURN: no message goes out only to say what is committed */
 	bool hard_state;  /* APPENDED: the newest hard state of the core is in the log too */
 	const RaftMessage *message;             /* used in RECEIVE */
@@ -386,6 +387,7 @@ typedef struct RaftProgress
 	RaftHealth health;
 	bool waits; /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;
+	bool was_first;  /* it is in the majority that has promptly confirmed the latest read */
 	bool is_gone;    /* the last value of RaftEvent.gone for this member */
 	bool was_target; /* leadership was to be handed over to this member, in the latest attempt */
 	/* The member has lost entries and cannot take a vote floor.  So the leader ignores it. */
@@ -525,6 +527,7 @@ typedef struct Raft
 	 */
 	uint64_t ceiling;
 	uint64_t round;        /* the newest round that was begun */
+	bool round_is_partial; /* the latest round went only to a majority */
 	bool round_wanted;     /* reads wait for a new round */
 	uint64_t transfer_to;  /* the member that leadership is handed over to; 0: none */
 	bool transfer_is_free; /* the leader may choose another member if that one does not take over */

@@ -244,6 +244,45 @@ test_put(void **state)
 	node_destroy(node);
 }
 
+static bool
+hibernates_after(Node *node, uint64_t ms)
+{
+	node->now_ns += ms * 1000000;
+	settle(node);
+	return atomic_load(&node->shm->positions->applier_hibernates) != 0;
+}
+
+/* [applier-10] */
+static void
+test_hibernation(void **state)
+{
+	Node *node = node_create();
+
+	(void) state;
+	assert_false(hibernates_after(node, 0));
+	assert_false(hibernates_after(node, 999));
+	assert_true(hibernates_after(node, 1));
+
+	/* Only the first write wakes the checkpointer. */
+	for (int i = 0; i < 2; i++)
+	{
+		latch_reset(&node->shm->latches[PROC_CHECKPOINTER]);
+		(void) append_put(node, "a", "1", 0, node->shm->incarnation);
+		commit(node);
+		assert_false(hibernates_after(node, 0));
+		assert_int_equal(slot_is_woken(node, PROC_CHECKPOINTER), i == 0);
+	}
+
+	/* No wakeup announces that a full disk has space again. */
+	atomic_store(&node->shm->segments->no_room, 1);
+	assert_false(hibernates_after(node, 5000));
+	assert_false(hibernates_after(node, 5000));
+	atomic_store(&node->shm->segments->no_room, 0);
+	settle(node);
+	assert_true(hibernates_after(node, 1000));
+	node_destroy(node);
+}
+
 /*
  * An answer goes only to its own request, not to another incarnation, another generation or a dead
  * slot.
@@ -1049,6 +1088,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_put),
+		cmocka_unit_test(test_hibernation),
 		cmocka_unit_test(test_identities),
 		cmocka_unit_test(test_many),
 		cmocka_unit_test(test_waiters),

@@ -25,6 +25,7 @@
 
 /* At this interval the applier looks at all slots, also at those without a mark. */
 #define LOOK_NS UINT64_C(100000000)
+#define HIBERNATE_AFTER_NS UINT64_C(1000000000)
 /* Work between two batches may take this part of the time of the first one. */
 #define UPKEEP_PART 3
 #define UPKEEP_MOST_NS UINT64_C(2000000)
@@ -110,6 +111,7 @@ applier_create(Shm *shm, FileOps *fs, const ClockOps *clock, PageAccess access, 
 		return RUSD_NO_MEMORY;
 	applier->shm = shm;
 	applier->clock = clock;
+	applier->worked_ns = clock->monotonic_ns(clock);
 	applier->log_position = recovered->replay_position;
 	applier->configuration = recovered->applied_configuration;
 	applier->log_begin = recovered->log_begin;
@@ -522,6 +524,32 @@ turn_passes(Applier *applier)
 						  memory_order_release);
 }
 
+/* These end without a wakeup, for example when a backend releases a pin. */
+static bool
+applier_must_poll(const Applier *applier)
+{
+	return applier->lacking > 0 || pages_are_short(applier) || frames_are_many(applier->shm) ||
+		   install_is_under_way(applier) || applier->defragment != DEFRAGMENT_NONE ||
+		   store_has_background(applier->store) || shm_disk_is_full(applier->shm);
+}
+
+/* [applier-10] */
+static void
+update_hibernation(Applier *applier, bool has_worked, uint64_t now)
+{
+	Shm *shm = applier->shm;
+	bool hibernates;
+
+	if (has_worked)
+		applier->worked_ns = now;
+	hibernates = now - applier->worked_ns >= HIBERNATE_AFTER_NS && !applier_must_poll(applier);
+	if (hibernates == atomic_load(&shm->positions->applier_hibernates))
+		return;
+	atomic_store(&shm->positions->applier_hibernates, hibernates);
+	if (!hibernates)
+		latch_set(&shm->latches[PROC_CHECKPOINTER]);
+}
+
 static Status
 step(Applier *applier)
 {
@@ -552,6 +580,7 @@ step(Applier *applier)
 		if (all)
 			applier->looked_ns = now;
 	}
+	update_hibernation(applier, did, now);
 	return did ? RUSD_OK : RUSD_AGAIN;
 }
 

@@ -93,6 +93,7 @@ struct Applier
 	bool warned_archive;
 	uint32_t deaths_seen;
 	uint64_t looked_ns; /* when all slots were last searched for waiters */
+	uint64_t worked_ns; /* when a step last found work */
 	/* For room.c: an entry that was read and cannot be applied because there are too few frames. */
 	WalRecord held;
 	bool has_held;

@@ -11,6 +11,7 @@
 
 #include "applier_int.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
 #include "base/ipc/process.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
@@ -24,6 +25,7 @@
  * marks of waiting backends, and a checkpoint may end without waking the applier.
  */
 #define TICK_MS 100
+#define HIBERNATING_TICK_MS 1000
 /* How long the applier waits for the pager to record a corrupt page before it exits. */
 #define CONFIRM_NS UINT64_C(2000000000)
 #define CONFIRM_POLL_MS 10
@@ -126,7 +128,10 @@ applier_main(void)
 		if (stop_requested)
 			break;
 		page_trim_tables(my_shm, tables);
-		(void) latch_wait(my_latch, TICK_MS, WAIT_EVENT_APPLIER_MAIN);
+		(void) latch_wait(my_latch,
+						  atomic_load(&my_shm->positions->applier_hibernates) ? HIBERNATING_TICK_MS
+																			  : TICK_MS,
+						  WAIT_EVENT_APPLIER_MAIN);
 	}
 	applier_destroy(applier);
 	exit(0);

@@ -21,6 +21,8 @@
 
 /* The process checks at least this often whether a checkpoint is due. */
 #define CHECKPOINTER_TICK_MS 100
+/* The same while nothing is written [applier-10]. */
+#define HIBERNATING_TICK_MS 1000
 /*
  * While the process waits until readers have released frames, it checks their progress at this
  * interval.
@@ -99,6 +101,17 @@ log_bytes(void)
 	return Min(CHECKPOINT_LOG_BYTES, Max((uint64_t) room / 4, LEAST_LOG_BYTES));
 }
 
+static int
+checkpointer_sleep_ms(const Checkpointer *checkpointer, const Scrubber *scrubber)
+{
+	if (checkpointer_waits_for_readers(checkpointer))
+		return READERS_MS;
+	if (atomic_load(&my_shm->positions->applier_hibernates) && checkpointer_is_idle(checkpointer) &&
+		scrubber_may_pause(scrubber, HIBERNATING_TICK_MS * UINT64_C(1000000)))
+		return HIBERNATING_TICK_MS;
+	return CHECKPOINTER_TICK_MS;
+}
+
 does_not_return void
 checkpointer_main(void)
 {
@@ -125,9 +138,7 @@ checkpointer_main(void)
 		checkpointer_limit_log(checkpointer, log_bytes());
 		checkpointer_work(checkpointer, scrubber);
 		xfs_step(&xfs, my_fs, clock_os.monotonic_ns(&clock_os));
-		(void) latch_wait(my_latch,
-						  checkpointer_waits_for_readers(checkpointer) ? READERS_MS
-																	   : CHECKPOINTER_TICK_MS,
+		(void) latch_wait(my_latch, checkpointer_sleep_ms(checkpointer, scrubber),
 						  WAIT_EVENT_CHECKPOINTER_MAIN);
 	}
 	scrubber_destroy(scrubber);

@@ -312,6 +312,22 @@ scrub_advance(Scrubber *scrubber, uint64_t now_ns, uint64_t *bytes)
 	return RUSD_OK;
 }
 
+static double
+bytes_due_in(const Scrubber *scrubber, uint64_t span_ns)
+{
+	uint64_t all = checkpoint_scrub_bytes(scrubber->checkpointer) + wal_scrub_bytes(scrubber->shm) +
+				   SMALL_FILES_BYTES;
+
+	return (double) all * (double) span_ns / (double) scrubber->interval_ns;
+}
+
+bool
+scrubber_may_pause(const Scrubber *scrubber, uint64_t pause_ns)
+{
+	return scrubber->interval_ns == 0 || (pause_ns < scrubber->interval_ns &&
+										  2 * bytes_due_in(scrubber, pause_ns) <= BURST_BYTES);
+}
+
 Status
 scrubber_step(Scrubber *scrubber)
 {
@@ -323,9 +339,7 @@ scrubber_step(Scrubber *scrubber)
 		small_files_check(scrubber, false, now_ns);
 	if (scrubber->interval_ns == 0 || now_ns <= scrubber->earned_ns)
 		return RUSD_OK;
-	scrubber->earned += (double) (checkpoint_scrub_bytes(scrubber->checkpointer) +
-								  wal_scrub_bytes(scrubber->shm) + SMALL_FILES_BYTES) *
-						(double) (now_ns - scrubber->earned_ns) / (double) scrubber->interval_ns;
+	scrubber->earned += bytes_due_in(scrubber, now_ns - scrubber->earned_ns);
 	scrubber->earned_ns = now_ns;
 	earned = (uint64_t) scrubber->earned;
 	while (status == RUSD_OK && bucket_level(&scrubber->bucket, earned, BURST_BYTES) > 0)

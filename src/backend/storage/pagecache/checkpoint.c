@@ -315,3 +315,9 @@ checkpointer_step(Checkpointer *checkpointer)
 		return RUSD_IO;
 	return status == RUSD_AGAIN && released ? RUSD_OK : status;
 }
+
+bool
+checkpointer_is_idle(const Checkpointer *checkpointer)
+{
+	return checkpointer->phase == PHASE_IDLE && checkpointer->failures == 0;
+}

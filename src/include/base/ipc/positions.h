@@ -102,6 +102,8 @@ typedef struct ShmPositions
 	 * It becomes odd before the applier reads or writes a page.
 	 */
 	_Atomic uint64_t applier_turn;
+	/* Written by the applier.  1 while it hibernates [applier-10]. */
+	_Atomic uint64_t applier_hibernates;
 	/* Written by the applier.  The number of frames that have memory. */
 	_Atomic uint64_t frames_filled;
 	/* Written by the applier.  Warm frames that share a kernel page with a frame in use. */

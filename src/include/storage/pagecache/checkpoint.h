@@ -197,6 +197,8 @@ extern bool checkpointer_may_sleep(const Checkpointer *checkpointer);
  * must call checkpointer_step() again soon.
  */
 extern bool checkpointer_waits_for_readers(const Checkpointer *checkpointer);
+/* No checkpoint is running or waiting for a retry. */
+extern bool checkpointer_is_idle(const Checkpointer *checkpointer);
 /*
  * Returns how many pages the present checkpoint has already written.  Sets *all to the number of
  * pages that it must write in total, or to 0 if no checkpoint is writing pages now.

@@ -19,6 +19,40 @@ ask_for_read(Backend *backend)
 	return question_put(&backend->writer, QUESTION_READ_INDEX, 0);
 }
 
+/* [raft-28] Whichever follower was being asked, a read waits at most a millisecond for it. */
+static void
+a_stalled_follower_delays_one_read_briefly(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend backend = begin_backend(leads);
+	int delayed = 0;
+
+	(void) state;
+	for (Node *stalled = net->nodes; stalled < net->nodes + MEMBERS; stalled++)
+	{
+		for (int i = 0; stalled != leads && i < 5; i++)
+		{
+			uint64_t sequence = ask_for_read(&backend), sleep_ns;
+
+			stalled->paused = i >= 2;
+			settle(net);
+			if (answer(&backend).sequence == sequence)
+				continue;
+			assert_int_equal(i, 2);
+			assert_int_equal(consensus_step(leads->consensus, &sleep_ns), RUSD_AGAIN);
+			assert_int_equal(sleep_ns, MS);
+			net->now_ns += sleep_ns;
+			settle(net);
+			assert_int_equal(answer(&backend).sequence, sequence);
+			delayed++;
+		}
+		stalled->paused = false;
+	}
+	assert_true(delayed > 0);
+	end_net(net);
+}
+
 static void
 three_elect_one_and_hold_the_same(void **state)
 {
@@ -450,6 +484,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_stalled_follower_delays_one_read_briefly),
 		cmocka_unit_test(three_elect_one_and_hold_the_same),
 		cmocka_unit_test(a_leader_commits_without_its_own_disk),
 		cmocka_unit_test(nothing_is_acknowledged_before_it_is_flushed),

@@ -488,12 +488,27 @@ any_progress_file_is_harmless(void **state)
 	assert_null(conditions_find(node->shm, node->now_ns, EFFECT_CORRUPT));
 }
 
+/* [applier-10] */
+static void
+only_a_slow_scrub_may_pause(void **state)
+{
+	(void) state;
+	assert_true(scrubber_may_pause(scrubber, SECOND));
+	/* More than one burst would fall due. */
+	assert_false(scrubber_may_pause(scrubber, INTERVAL - SECOND));
+	start_scrubber(SECOND);
+	assert_false(scrubber_may_pause(scrubber, SECOND));
+	start_scrubber(0);
+	assert_true(scrubber_may_pause(scrubber, SECOND));
+}
+
 int
 main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(changing_files_are_not_corrupt),
+		TEST(only_a_slow_scrub_may_pause),
 		TEST(every_page_is_rewritten_from_the_cache),
 		TEST(a_page_is_rewritten_from_its_frame),
 		TEST(a_page_without_a_copy_is_reported),

@@ -1486,15 +1486,15 @@ iterate(Rpc *connection, Resumed *reader)
 	return has_read;
 }
 
-/* Two connections of one process.  The first stops after `events` events. */
-static void
-compete(size_t events, bool closes)
+/* Returns another connection of this process, which has the token for the watch `ahead`. */
+static Rpc *
+open_rival(Resumed *ahead, ClientId user)
 {
 	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
 	Rpc *second = rpc, *first;
-	PageAccess access = fixture->reader;
-	Resumed ahead = {0}, behind;
+	static PageAccess access;
 
+	access = fixture->reader;
 	put_large(HISTORY, HISTORY_VALUE_BYTES);
 	assert_true(slot_allocate(fixture->shm, &access.slot));
 	access.area = fixture->shm->areas[access.slot];
@@ -1502,16 +1502,38 @@ compete(size_t events, bool closes)
 					 RUSD_OK);
 	rpc = first;
 	now_ns = first->now_ns;
-	ahead.client = open_stream((Bytes){NULL, 0});
+	*ahead = (Resumed){.client = open_stream((Bytes){NULL, 0})};
 	create.key = data_of(bytes_of("a"));
 	create.range_end = data_of(bytes_of("b"));
 	create.start_revision = 2;
-	send_create(ahead.client, &create);
+	send_create(ahead->client, &create);
+	first->anonymous.client = user;
 	pass();
 	turn();
-	done(receive(ahead.client));
+	done(receive(ahead->client));
 	rpc = second;
-	behind = resume_watch();
+	return first;
+}
+
+static void
+close_rival(Rpc *rival, Resumed *ahead)
+{
+	Rpc *own = rpc;
+
+	rpc = rival;
+	call_end(ahead->client);
+	front_destroy(rival);
+	rpc = own;
+}
+
+/* Two connections of one process.  The first stops after `events` events. */
+static void
+compete(size_t events, bool closes)
+{
+	Resumed ahead;
+	Rpc *second = rpc, *first = open_rival(&ahead, CLIENT_UNKNOWN);
+	Resumed behind = resume_watch();
+
 	latch_reset(&fixture->shm->latches[second->slot]);
 	while (ahead.events < events)
 	{
@@ -1530,12 +1552,76 @@ compete(size_t events, bool closes)
 	rpc = second;
 	read_history(&behind);
 	call_end(behind.client);
-	if (closes)
-		return;
-	rpc = first;
-	call_end(ahead.client);
-	front_destroy(first);
-	rpc = second;
+	if (!closes)
+		close_rival(first, &ahead);
+}
+
+static void
+test_users_catch_up_independently(void **state)
+{
+	Resumed ahead;
+	Rpc *rival = open_rival(&ahead, CLIENT_UNKNOWN + 8);
+	Resumed own = resume_watch();
+
+	(void) state;
+	for (int i = 0; i < HISTORY; i++)
+		(void) iterate(rpc, &own);
+	call_end(own.client);
+	close_rival(rival, &ahead);
+	assert_int_equal(own.events, HISTORY);
+}
+
+/* The rival's first watch finishes, and its second waits for the token. */
+static void
+requeue_rival(Rpc *rival, Resumed *ahead)
+{
+	while (ahead->events < HISTORY)
+		assert_true(iterate(rival, ahead));
+	call_end(ahead->client);
+	*ahead = resume_watch();
+}
+
+static void
+test_short_watches_share_a_turn(void **state)
+{
+	Resumed ahead, own[3];
+	Rpc *connection = rpc, *rival = open_rival(&ahead, CLIENT_UNKNOWN);
+
+	(void) state;
+	for (int i = 0; i < 3; i++)
+		own[i] = resume_watch();
+	requeue_rival(rival, &ahead);
+	for (int i = 0; i < 2 * HISTORY; i++)
+		(void) iterate(connection, &own[i / HISTORY]);
+	now_ns += SECOND / 100;
+	(void) iterate(connection, &own[2]);
+	(void) iterate(rival, &ahead);
+	rpc = connection;
+	for (int i = 0; i < 3; i++)
+		call_end(own[i].client);
+	close_rival(rival, &ahead);
+	assert_int_equal(own[1].events, HISTORY);
+	assert_int_equal(own[2].events, 0);
+	assert_int_equal(ahead.events, 1);
+}
+
+static void
+test_slow_reader_keeps_its_turn(void **state)
+{
+	Resumed ahead;
+	Rpc *connection = rpc, *rival = open_rival(&ahead, CLIENT_UNKNOWN);
+	Resumed slow = resume_watch();
+
+	(void) state;
+	slow.client->is_blocked = true;
+	requeue_rival(rival, &ahead);
+	(void) iterate(connection, NULL);
+	assert_true(iterate(rival, &ahead));
+	slow.client->is_blocked = false;
+	(void) iterate(connection, &slow);
+	call_end(slow.client);
+	close_rival(rival, &ahead);
+	assert_int_equal(slow.events, 1);
 }
 
 static void
@@ -1587,6 +1673,9 @@ main(void)
 		TEST(test_connections_catch_up_one_by_one),
 		TEST(test_stalled_connection_delays_nobody),
 		TEST(test_closed_connection_delays_nobody),
+		TEST(test_users_catch_up_independently),
+		TEST(test_short_watches_share_a_turn),
+		TEST(test_slow_reader_keeps_its_turn),
 		TEST(test_previous_is_compacted),
 		TEST(test_overtaken_by_removal),
 		TEST(test_quiet_watch),

@@ -9,7 +9,7 @@
  * The order is adaptive LIFO: oldest first, but newest first while clients are giving up.  A watch has
  * no deadline, so a fixed share of admissions still goes to the oldest.
  *
- * The connections of a pooled backend pass a token in the same order, and only its holder admits
+ * A client's connections in a pooled backend pass a token in the same order, and only its holder admits
  * watches.  The number of backends is bounded, so they need not coordinate, and none depends on another.
  *
  * src/backend/api/watch/catchup.c
@@ -42,72 +42,106 @@
 #define DEFERRALS_MAX 256
 /* Other connections wait for the token's holder for at most this long. */
 #define TOKEN_NS UINT64_C(250000000)
+/* The holder admits for this long, or each of its short watches would wait for others' long ones. */
+#define QUANTUM_NS UINT64_C(5000000)
+/* Further clients share these tokens, which keeps the number of running watches bounded. */
+#define TOKENS 8
 
 /* ---- between the connections of a process ---- */
 
-static struct
+struct CatchUpToken
 {
 	TAILQ_HEAD(HubQueue, WatchHub) waiting;
-	WatchHub *holder;    /* NULL only if none is waiting */
-	uint64_t expires_ns; /* 0: the holder has not yet admitted watches */
+	WatchHub *holder; /* NULL: the token is unused */
+	ClientId client;
+	uint64_t taken_ns; /* 0: the holder has not yet admitted watches */
 	uint32_t grants;
 	bool is_impatient; /* a client has left since the last grant */
-} token = {.waiting = TAILQ_HEAD_INITIALIZER(token.waiting)};
+};
 
-static void
-token_set_wanted(WatchHub *hub, bool is_wanted)
+static bool
+holds_token(const WatchHub *hub)
 {
-	if (is_wanted && !hub->catch_up.wants_token)
-		TAILQ_INSERT_TAIL(&token.waiting, hub, catch_up.link);
-	else if (!is_wanted && hub->catch_up.wants_token)
-		TAILQ_REMOVE(&token.waiting, hub, catch_up.link);
-	hub->catch_up.wants_token = is_wanted;
+	return hub->catch_up.token != NULL && hub->catch_up.token->holder == hub;
+}
+
+/* Makes the connection the holder of its client's token, or the last that waits for it. */
+static void
+token_request(WatchHub *hub, ClientId client)
+{
+	static CatchUpToken tokens[TOKENS];
+	CatchUpToken *token = &tokens[client % TOKENS];
+
+	for (int i = 0; i < TOKENS && (token->holder == NULL || token->client != client); i++)
+		if (tokens[i].holder == NULL || tokens[i].client == client)
+			token = &tokens[i];
+	hub->catch_up.token = token;
+	if (token->holder != NULL)
+		TAILQ_INSERT_TAIL(&token->waiting, hub, catch_up.link);
+	else
+	{
+		*token = (CatchUpToken){.holder = hub, .client = client};
+		TAILQ_INIT(&token->waiting);
+	}
 }
 
 static void
-token_pass(void)
+token_pass(CatchUpToken *token)
 {
-	bool is_lifo = token.is_impatient && ++token.grants % OLDEST_DIVISOR != 0;
-	WatchHub *next = is_lifo ? TAILQ_LAST(&token.waiting, HubQueue) : TAILQ_FIRST(&token.waiting);
+	bool is_lifo = token->is_impatient && ++token->grants % OLDEST_DIVISOR != 0;
+	WatchHub *next = is_lifo ? TAILQ_LAST(&token->waiting, HubQueue) : TAILQ_FIRST(&token->waiting);
 
-	token.holder = next;
-	token.expires_ns = 0;
-	token.is_impatient = false;
+	token->holder->catch_up.token = NULL;
+	token->holder = next;
+	token->taken_ns = 0;
+	token->is_impatient = false;
 	if (next == NULL)
 		return;
-	token_set_wanted(next, false);
+	TAILQ_REMOVE(&token->waiting, next, catch_up.link);
 	latch_set(&next->rpc->shm->latches[next->rpc->slot]);
 }
 
 /* Returns false if the connection must wait.  Its latch is set when it gets the token. */
 static bool
-token_take(WatchHub *hub)
+token_take(WatchHub *hub, ClientId client)
 {
-	if (token.holder == hub && token.expires_ns != 0)
-		token_pass();
-	if (token.holder == NULL)
-		token.holder = hub;
-	token_set_wanted(hub, token.holder != hub);
-	if (token.holder == hub)
-		token.expires_ns = hub->rpc->now_ns + TOKEN_NS;
-	return token.holder == hub;
+	CatchUp *state = &hub->catch_up;
+	uint64_t now_ns = hub->rpc->now_ns;
+
+	if (holds_token(hub) && state->token->taken_ns != 0 &&
+		now_ns >= state->token->taken_ns + QUANTUM_NS)
+		token_pass(state->token);
+	if (state->token == NULL)
+		token_request(hub, client);
+	if (holds_token(hub) && state->token->taken_ns == 0)
+		state->token->taken_ns = now_ns;
+	return holds_token(hub);
 }
 
 /* The holder never sleeps, so a full socket or window frees the token one iteration later. */
 void
 catch_up_rest(WatchHub *hub)
 {
-	const CatchUp *state = &hub->catch_up;
+	CatchUp *state = &hub->catch_up;
+	CatchUpToken *token = state->token;
+	bool has_queued = state->queued.first != NULL;
 
-	if (unlikely(state->wants_token) && state->queued.first == NULL)
+	if (likely(token == NULL))
+		return;
+	if (token->holder == hub)
 	{
-		token_set_wanted(hub, false);
-		token.is_impatient = true;
+		uint64_t hold_ns = !TAILQ_EMPTY(&state->running) ? TOKEN_NS : has_queued ? QUANTUM_NS : 0;
+
+		if (token->taken_ns == 0 || !(state->has_read || state->is_paused) ||
+			hub->rpc->now_ns - token->taken_ns >= hold_ns)
+			token_pass(token);
 	}
-	if (unlikely(token.holder == hub) &&
-		(TAILQ_EMPTY(&state->running) || !(state->has_read || state->is_paused) ||
-		 hub->rpc->now_ns >= token.expires_ns))
-		token_pass();
+	else if (!has_queued)
+	{
+		TAILQ_REMOVE(&token->waiting, hub, catch_up.link);
+		token->is_impatient = true;
+		state->token = NULL;
+	}
 }
 
 /* ---- within a connection ---- */
@@ -245,8 +279,13 @@ catch_up_admit(WatchHub *hub)
 	Watch *first = NULL, **end = &first;
 	bool is_lifo;
 
-	if (watch == NULL || defers_to_input(hub) || !token_take(hub))
+	/* A slow reader's window may be full whenever the token arrives, so it can use that turn later. */
+	if (watch == NULL && capacity > 0 && holds_token(hub) && state->token->taken_ns == 0)
+		state->has_missed_token = true;
+	if (watch == NULL || defers_to_input(hub) ||
+		!(state->has_missed_token || token_take(hub, watch->stream->call->account->client)))
 		return NULL;
+	state->has_missed_token = false;
 	state->deferrals = 0;
 	is_lifo =
 		hub->rpc->now_ns < state->impatient_until_ns && ++state->admissions % OLDEST_DIVISOR != 0;
@@ -280,9 +319,9 @@ catch_up_due(const WatchHub *hub)
 {
 	const CatchUp *state = &hub->catch_up;
 
-	if (unlikely(token.holder == hub))
+	if (unlikely(holds_token(hub)))
 		return 0;
-	if (likely(state->queued.first == NULL) || state->wants_token)
+	if (likely(state->queued.first == NULL) || state->token != NULL)
 		return UINT64_MAX;
 	if (count_running(state) >= RUNNING_MIN)
 		return TAILQ_FIRST(&state->running)->since_ns + RUNNING_NS;

@@ -38,6 +38,7 @@
 #include "base/ipc/rangetree.h"
 #include "storage/store/events.h"
 
+typedef struct CatchUpToken CatchUpToken;
 typedef struct Watch Watch;
 typedef struct WatchPlan WatchPlan;
 typedef struct WatchStream WatchStream;
@@ -177,7 +178,8 @@ typedef struct CatchUp
 	uint32_t queued_count;
 	uint64_t impatient_until_ns; /* a client has recently left before its watch had caught up */
 	TAILQ_ENTRY(WatchHub) link;  /* among the connections that wait for the token */
-	bool wants_token;
+	CatchUpToken *token;         /* the one that it holds or waits for, or NULL */
+	bool has_missed_token;       /* it may admit once without the token */
 	uint32_t limit;
 	uint32_t admissions;
 	uint32_t turn;        /* the latest iteration that filled the limit */

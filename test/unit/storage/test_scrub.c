@@ -494,7 +494,14 @@ only_a_slow_scrub_may_pause(void **state)
 {
 	(void) state;
 	assert_true(scrubber_may_pause(scrubber, SECOND));
-	/* More than one burst would fall due. */
+	/* With more data, the same pause would exceed what one step may read. */
+	assert_true(scrubber_may_pause(scrubber, INTERVAL - SECOND));
+	for (uint64_t i = 40; i < 200; i++)
+	{
+		assert_int_equal(put(node, i, i, 7000), RUSD_OK);
+		assert_int_equal(commit(node), RUSD_OK);
+	}
+	assert_int_equal(checkpoint(node), RUSD_OK);
 	assert_false(scrubber_may_pause(scrubber, INTERVAL - SECOND));
 	start_scrubber(SECOND);
 	assert_false(scrubber_may_pause(scrubber, SECOND));

@@ -19,7 +19,7 @@ static const struct
 } start_reasons[] = {
 #define START_SECTION(title)
 #define START_REASON(symbol, row, action, condition, message, advice)                              \
-	{row, START_##action, (message), (advice)},
+	{row, START_##action, message, advice},
 #include "replication/membership/reasonlist.h"
 };
 

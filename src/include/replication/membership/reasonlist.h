@@ -8,6 +8,7 @@
  * src/include/replication/membership/reasonlist.h
  */
 /* clang-format off */
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): the macro's argument count catches those */
 #define HAS_NO_DATA "this member has no data, "
 #define CHECK_VOLUME "check that the volume is mounted"
 #define OR_BOOTSTRAP "; to start an empty cluster all the same, run rusdctl bootstrap on <seed>"
@@ -186,3 +187,4 @@ START_REASON(TAKEOVER_ALARM, "takeover-alarm", BLOCK, "The newest member may be 
 #undef USE_ARCHIVE
 #undef START_SECTION
 #undef START_REASON
+/* NOLINTEND(bugprone-suspicious-missing-comma) */

@@ -8,6 +8,7 @@ import json
 import os
 import resource
 import select
+import signal
 import socket
 import ssl
 import struct
@@ -16,7 +17,7 @@ import pytest
 
 from cluster import Cluster
 from frames import PREFACE, SETTINGS, WINDOW, WINDOW_UPDATE, Frames, frame
-from node import DEDICATED, PATIENCE, Client, Node, Tls, check, children_of, free_ports, standing_still, state_of, title_of, wait_until
+from node import DEDICATED, PATIENCE, Client, Node, Tls, check, children_of, free_ports, send, standing_still, state_of, title_of, wait_until
 
 pytestmark = pytest.mark.smoke
 
@@ -158,18 +159,18 @@ def test_order_in_a_backlog(server, certified, stack):
         # None of these finishes its handshake, so each keeps the next waiting until it closes.
         current = connect(stack, node.client, client_hello())
         check(current.recv(1), "the first client is not served")
-        crowd = [connect(stack, node.client, client_hello()) for _ in range(20)]
+        burst = [connect(stack, node.client, client_hello()) for _ in range(20)]
         single = connect(stack, node.client, client_hello(), "127.0.0.2")
-        crowd += [connect(stack, node.client, client_hello()) for _ in range(20)]
+        burst += [connect(stack, node.client, client_hello()) for _ in range(20)]
         node.tells("clients connect faster than this member can serve them", "a backlog is not logged")
         get(stack, metrics, "/livez")
-        for expected in (crowd[0], single, crowd[-1], crowd[-2]):
+        for expected in (burst[0], single, burst[-1], burst[-2]):
             current.close()
             current = expected
             check(current.recv(1), "a client that still waits was dropped")
             check(not is_dedicated(node, current), "a process was forked during a backlog")
-        check(not select.select(crowd[1:20], [], [], 0)[0], "an old connection went first")
-        for one in crowd:
+        check(not select.select(burst[1:20], [], [], 0)[0], "an old connection went first")
+        for one in burst:
             one.close()
         counted = node.metrics()
         check(counted["rusd_accept_backlog_total"] > 0 and counted["rusd_handshake_waits_total"] > 0, "the waits are not counted")
@@ -269,6 +270,29 @@ def test_resumed_watches_pass_stalled_streams(server, stack, dedicated):
         wait_until(lambda: node.metrics()["rusd_watches_queued_total"] == len(streams), "the watches are queued")
         for stream in (streams.pop(100), *streams):
             raw.socket.sendall(frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", WINDOW)))
+            raw.read(lambda stream=stream: len(raw.messages[stream]) == 2, "the watch catches up")
+            events = client.message("WatchResponse").FromString(raw.messages[stream][1]).events
+            check([event.kv.mod_revision for event in events] == list(range(2, 22)), "events are missing")
+
+
+@pytest.mark.parametrize("dedicated", [0, 8])
+def test_backend_dies_with_queued_watches(server, stack, dedicated):
+    """[rpc-28] Its queue dies with it: the client resumes on a new connection."""
+    with Node(server, ["--max-dedicated-backends=%d" % dedicated]) as node:
+        with contextlib.closing(Client(node.endpoint)) as client:
+            for _ in range(20):
+                client.put(b"a", b"value")
+        request = client.message("WatchRequest", create_request={"key": b"a", "start_revision": 2})
+        stalled = stack.enter_context(Frames(node.client))
+        stalled.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)))
+        streams = [stalled.open("Watch/Watch", request) for _ in range(50)]
+        wait_until(lambda: node.metrics()["rusd_watches_queued_total"] == len(streams), "the watches are queued")
+        backends = {pid for pid, kind in node.processes().items() if kind in ("backend", "pooled")}
+        check(backends, "no backend is running")
+        send(backends, signal.SIGKILL)
+        wait_until(lambda: backends.isdisjoint(children_of(node.pid)), "the backends are reaped")
+        raw = stack.enter_context(Frames(node.client))
+        for stream in [raw.open("Watch/Watch", request) for _ in streams]:
             raw.read(lambda stream=stream: len(raw.messages[stream]) == 2, "the watch catches up")
             events = client.message("WatchResponse").FromString(raw.messages[stream][1]).events
             check([event.kv.mod_revision for event in events] == list(range(2, 22)), "events are missing")

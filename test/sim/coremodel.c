@@ -538,6 +538,21 @@ model_propose(Model *model, Member *member, const RaftChange *change)
 	return model_propose_entry(model, member, &entry);
 }
 
+/* [raft-7] Uses the log, not the core's own list of changes. */
+static void
+check_no_pending_change(Model *model, const Member *leader, uint64_t proposed_index)
+{
+	for (uint64_t index = leader->raft.commit_index + 1; index < proposed_index; index++)
+	{
+		Entry entry;
+
+		Check(core_log_entry(leader, leader->count, index, &entry));
+		if (entry.change.kind != 0)
+			MODEL_FAIL(model, "leader %" PRIu64 " accepts a change while %" PRIu64 " is pending",
+					   leader->id, index);
+	}
+}
+
 Status
 model_propose_entry(Model *model, Member *member, const Entry *entry)
 {
@@ -553,6 +568,8 @@ model_propose_entry(Model *model, Member *member, const Entry *entry)
 	{
 		char text[64];
 
+		if (entry->change.kind != 0)
+			check_no_pending_change(model, member, model->update.propose_index);
 		record.index = model->update.propose_index;
 		record.entry.term = model->update.propose_term;
 		record.entry.value = ++model->next_value;

@@ -274,6 +274,17 @@ def test_backup_larger_than_the_free_space(program, ctl, top, flag):
         assert '"totalKey":%d' % len(keys) in subprocess.check_output([ctl, "snapshot", "status", "-w", "json", backup], text=True)
 
 
+@pytest.mark.parametrize("flag", ["--archive-dir={}", "--archive-remote={}", "--archive-command=true"])
+def test_archiver_has_the_priority_of_writes(program, ctl, top, flag):
+    archive = Archive(ctl, str(top / "archive"))
+    with Node(program, [flag.format(archive.place), "--backup-interval=1h", *QUICK]) as node:
+        with contextlib.closing(Client(node.endpoint)) as client:
+            client.put(b"key", b"value")
+        wait_until(lambda: node.metrics()['rusd_archive_files_total{result="archived"}'] > 0, "a file is archived", every=0.1)
+        priorities = {kind: os.getpriority(os.PRIO_PROCESS, pid) for pid, kind in node.processes().items() if kind in ("archiver", "raft")}
+        assert priorities["archiver"] == priorities["raft"]
+
+
 def test_spool(program, ctl, top):
     """A job keeps moving everything off site."""
     spool, away = Archive(ctl, str(top / "spool")), Archive(ctl, str(top / "away"))

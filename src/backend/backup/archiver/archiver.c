@@ -344,8 +344,8 @@ archiver_main(void)
 	Schedule *schedule = &archiver->schedule;
 	Status status;
 
-	/* rclone would inherit the low priority, and a busy machine would starve each upload. */
-	if (!archiver_is_remote())
+	/* At low priority, the archive of a busy member would fall behind its writes. */
+	if (!config_archives())
 		process_yields();
 	schedule->access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};

@@ -43,7 +43,7 @@ def check_suite(commit, suite, build, edits, test=None):
 def check_values(old, new, entries):
     """Each changed value has an entry, and each entry a changed value."""
     def permits(entry, name):
-        return fnmatch.fnmatchcase(name, entry["value"]) and ("corrected" in entry or name in new and new[name] > old[name])
+        return fnmatch.fnmatchcase(name, entry["value"]) and ("corrected" in entry or "released" in entry or name in new and new[name] > old[name])
 
     changed = [name for name in old if name not in new or new[name] != old[name]]
     problems = ["%s was %r and is %r" % (name, old[name], new.get(name)) for name in changed if not any(permits(entry, name) for entry in entries)]
@@ -61,11 +61,12 @@ def test_entries():
         if "suite" in entry:
             assert entry["suite"] in SUITES
             reason = entry.keys() - {"suite", "test", "file", "old", "new"}
-            assert reason in ({"corrected"}, {"lifted"}, {"reworded"})
+            assert reason in ({"corrected"}, {"lifted"}, {"reworded"}, {"released"})
         else:
             assert entry["value"].startswith(("server/", "chart/"))
             reason = entry.keys() - {"value"}
-            assert reason in ({"corrected"}, {"lifted"})
+            assert reason in ({"corrected"}, {"lifted"}, {"released"})
+        assert reason != {"released"} or COMMIT != LAST
         assert entry[reason.pop()]
 
 

@@ -4,6 +4,7 @@
 #   corrected:  the release gave a wrong result
 #   lifted:     the release refused something that now works
 #   reworded:   a test quotes one of rusd's own messages; the behaviour is the same
+#   released:   a later release already behaves this way; not valid for the last release
 #
 # An entry for a test replaces its expectation, so that the rest of the test still runs:
 #   suite:      the release's test file
@@ -64,3 +65,34 @@ c6ff8e1:
       only this release's image gets the hook
     old: '"tls.peer.existingSecret=peer"'
     new: '"tls.peer.existingSecret=peer,image.tag=3.7.1-rusd.0.15.0"'
+  - value: server/*/max-connections
+    lifted: fewer dedicated backends leave memory for more connections
+  - value: server/*/max-dedicated-backends
+    released: the default also depends on the number of cores, and further connections are pooled
+  - suite: test/regress/snapshots.py
+    released: inspect prints labelled lines
+    old: 'told(place.ctl, "inspect",'
+    new: '(lambda *words: ", ".join(re.findall("  +(.*)", told(*words))))(place.ctl, "inspect",'
+  - suite: test/regress/snapshots.py
+    reworded: the error for another member's WAL
+    old: which is not in the database
+    new: not in this data directory's cluster
+  - suite: test/cluster/logs.py
+    released: a connection gets its backend with its first byte
+    old: 'socket.create_connection(("127.0.0.1", node.client)):'
+    new: "socket.create_connection(('127.0.0.1', node.client)) as idle:\n            idle.sendall(b'P')"
+  - suite: test/cluster/unix.py
+    released: a connection gets its backend with its first byte
+    old: |2
+                  while len(silent) < 4:
+                      silent.append(socket.create_connection(("127.0.0.1", node.client)))
+    new: |2
+                      except ConnectionResetError:
+                          silent.remove(one)
+                  while len(silent) < 4:
+                      silent.append(socket.create_connection(("127.0.0.1", node.client)))
+                      silent[-1].sendall(b"P")
+  - suite: test/cluster/unix.py
+    released: a connection beyond the limit is closed after its first byte, which resets it
+    old: check(one_more.recv(1) == b"", "one beyond --max-connections is closed")
+    new: import pytest; one_more.sendall(b"P"); pytest.raises(ConnectionResetError, one_more.recv, 1)

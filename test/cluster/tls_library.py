@@ -91,6 +91,27 @@ def version_of(pattern: str, *argv: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(pattern + r"(\d+)\.(\d+)", subprocess.check_output(argv, text=True))[0]))
 
 
+@pytest.mark.parametrize("setting, named", [("MinProtocol=TLSv1.0", "TLSv1.0"), ("MinProtocl=TLSv1.3", "MinProtocl"), ("Groups=X25519:kyber768", "kyber768")])
+def test_invalid_setting(program: str, ca: Authority, setting: str, named: str) -> None:
+    """What starts with OpenSSL 3.0 also starts with later versions, which can report the setting."""
+    environment = configured(ca, "config_diagnostics=1\n" + SYSTEM_DEFAULT + "Ciphersuites=TLS_AES_256_GCM_SHA384\n" + setting + "\n")
+    with serve(program, ca, [], environment) as node:
+        check(cipher(node, node.tls) == "TLS_AES_256_GCM_SHA384", "the valid setting is lost")
+        subprocess.run([program + "ctl", "--endpoints=https://127.0.0.1:%d" % node.client, "--cacert", ca.cert, "--dial-timeout=%ds" % PATIENCE,
+                        "--command-timeout=%ds" % PATIENCE, "put", "k", "v"], env=os.environ | environment, check=True)
+        if version_of("OpenSSL: ", program, "--version") < (3, 4):
+            return
+        check(node.logged("ignoring a security setting") and node.logged(named), "not reported")
+        node.stop()
+        node.flags.append("--strict-security")
+        node.launch()
+        check(node.wait() == 1 and node.logged("could not set up TLS"), "the server is not strict")
+        witness = subprocess.run([program + "_witness", "--strict-security", "--data-dir", ca.path("witness"), "--cert-file", node.tls.cert,
+                                  "--key-file", node.tls.key, "--listen-client-urls=https://127.0.0.1:%d" % node.client],
+                                 env=os.environ | environment, capture_output=True, text=True, timeout=PATIENCE, check=False)
+        check(witness.returncode != 0 and named in witness.stderr, witness.stderr)
+
+
 def test_post_quantum(program: str, ca: Authority) -> None:
     if version_of("OpenSSL: ", program, "--version") < (3, 5):
         pytest.skip("needs OpenSSL 3.5")

@@ -214,7 +214,10 @@ witness_load_certificates(Witness *witness)
 		fprintf(stderr, "rusd_witness: skipped a malformed PEM block: %s\n", message);
 	tls_context_destroy(witness->context);
 	witness->context = context;
-	return true;
+	if (!is_first || tls_ignored_setting() == NULL)
+		return true;
+	fprintf(stderr, "rusd_witness: %s\n", tls_ignored_setting());
+	return !witness->settings.strict_security;
 }
 
 /* ---- sockets --------------------------------------------------------------------------------- */

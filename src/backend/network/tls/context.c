@@ -585,6 +585,42 @@ tls_context_configure(const TlsOptions *options, TlsContext *context, char *mess
 	return trust_install(context, options->listens && *options->ca_file != '\0');
 }
 
+static char ignored_setting[256];
+
+const char *
+tls_ignored_setting(void)
+{
+	return *ignored_setting != '\0' ? ignored_setting : NULL;
+}
+
+/*
+ * OpenSSL 3.0 ignores an invalid TLS setting in openssl.cnf.  From 3.4 on it fails if the file has
+ * config_diagnostics, as Debian's does, so a newer library alone would stop a member.
+ */
+static SSL_CTX *
+new_ssl_context(const SSL_METHOD *method)
+{
+	SSL_CTX *result;
+
+	ERR_clear_error();
+	result = SSL_CTX_new(method);
+#if OPENSSL_VERSION_PREREQ(3, 4)
+	if (result == NULL &&
+		ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_ERROR_IN_SYSTEM_DEFAULT_CONFIG)
+	{
+		const char *detail = "";
+
+		(void) ERR_peek_error_data(&detail, NULL);
+		(void) snprintf(ignored_setting, sizeof(ignored_setting),
+						"openssl.cnf has an invalid setting: %s", detail);
+		ERR_clear_error();
+		OSSL_LIB_CTX_set_conf_diagnostics(NULL, 0);
+		result = SSL_CTX_new(method);
+	}
+#endif
+	return result;
+}
+
 TlsContext *
 tls_context_new(const TlsOptions *options)
 {
@@ -601,7 +637,7 @@ tls_context_new(const TlsOptions *options)
 	context->allowed_cn = strdup(options->allowed_cn);
 	context->allowed_hostname = strdup(options->allowed_hostname);
 	context->ssl_context =
-		SSL_CTX_new(options->listens ? TLS_server_method() : TLS_client_method());
+		new_ssl_context(options->listens ? TLS_server_method() : TLS_client_method());
 	if (context->allowed_cn != NULL && context->allowed_hostname != NULL &&
 		context->ssl_context != NULL)
 		return context;

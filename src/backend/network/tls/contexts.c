@@ -630,7 +630,10 @@ tls_contexts_open(void)
 			return false;
 		log_warn("this member cannot connect to https peer URLs until its TLS files are valid");
 	}
-	return true;
+	if (tls_ignored_setting() == NULL || config_report_ignored(tls_ignored_setting()))
+		return true;
+	log_error("could not set up TLS", LOG_TEXT("error", tls_ignored_setting()));
+	return false;
 }
 
 bool

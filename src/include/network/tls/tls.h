@@ -98,6 +98,9 @@ extern void tls_context_destroy(TlsContext *context);
  */
 extern void tls_missing_ciphers(const char *list, char *missing, size_t size);
 
+/* Describes the first setting in openssl.cnf that tls_context_create() has skipped, or is NULL. */
+extern const char *tls_ignored_setting(void);
+
 /*
  * Returns the earliest time at which a certificate of the context's own chain expires, in seconds
  * since 1970.  Returns INT64_MAX if the context has no certificate.

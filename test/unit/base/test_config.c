@@ -464,6 +464,7 @@ what_has_no_effect_is_told(void **state)
 
 #define HTTPS                                                                                      \
 	"--listen-client-urls=https://127.0.0.1:1 --advertise-client-urls=https://127.0.0.1:1 "
+#define PEER_HTTPS "--listen-peer-urls=https://127.0.0.1:2 --peer-cert-file=c --peer-key-file=k "
 
 /* BOOT-14, BOOT-15 */
 static void
@@ -493,10 +494,14 @@ tls_needs_what_it_needs(void **state)
 	assert_non_null(strstr(errors, "\"url\":\"http://localhost:2380\""));
 	assert_non_null(strstr(errors, "\"flag\":\"peer-client-cert-auth\""));
 
-	refused("--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b",
+	accepted("--peer-client-cert-file=a");
+	accepted("--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b");
+	told("--peer-cert-allowed-hostname cannot take effect");
+	refused(PEER_HTTPS "--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b",
 			"AllowedCN and AllowedHostname are mutually exclusive (cn=\"a\", hostname=\"b\")");
-	refused("--peer-client-cert-file=a", "ClientKeyFile and ClientCertFile must both be present or "
-										 "both absent: [key: , cert: a]");
+	refused(PEER_HTTPS "--peer-client-cert-file=a",
+			"ClientKeyFile and ClientCertFile must both be present or "
+			"both absent: [key: , cert: a]");
 	refused(HTTPS
 			"--key-file=k --cert-file=c --cipher-suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
 			"http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 cipher "

@@ -214,15 +214,18 @@ values_that_mean_nothing_are_never_off(void **state)
 
 /*
  * An empty entry may mean that nobody is allowed, or that there is no list.  With etcd nobody gets
- * in then.  rusd refuses the start.
+ * in then.  rusd refuses the start if the list applies to a listener.
  */
 static void
 lists_of_names_have_no_holes(void **state)
 {
 	(void) state;
-	refused("--client-cert-allowed-hostname=",
+	accepted("--client-cert-allowed-hostname=");
+	accepted("--peer-cert-allowed-cn=a,");
+	told("--peer-cert-allowed-cn cannot take effect");
+	refused("--listen-client-urls=https://127.0.0.1:1 --client-cert-allowed-hostname=",
 			"--client-cert-allowed-hostname has an empty entry (set to \"\")");
-	refused("--peer-cert-allowed-cn=a,",
+	refused("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-allowed-cn=a,",
 			"--peer-cert-allowed-cn has an empty entry (set to \"a,\")");
 	refused("--cipher-suites=,", "--cipher-suites has an empty entry (set to \",\")");
 	accepted("--peer-cert-allowed-cn=a,b");
@@ -413,6 +416,12 @@ a_file_that_undoes_a_restriction_is_reported(void **state)
 						(int) strcspn(conflicts[i][1], "="), conflicts[i][1]);
 		reported_with(next_to_file(conflicts[i][0], conflicts[i][1]), want);
 	}
+	reported_with(next_to_file("name: a", "--audit-log-kinds=all"), "must be a list of read");
+	reported_with(next_to_file("name: a", "--cipher-suites="), "has an empty entry");
+	(void) setenv("ETCD_TLS_MIN_VERSION", "TLSv1.2", 1);
+	reported_with(config_argument, "ETCD_TLS_MIN_VERSION: unknown tls-min-version");
+	assert_string_equal(config.tls_min_version, "TLS1.2");
+	(void) unsetenv("ETCD_TLS_MIN_VERSION");
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "true", 1);
 	reported_with(next_to_file(conflicts[0][0], ""), "ETCD_CLIENT_CERT_AUTH conflicts with");
 	reported_with(next_to_file("name: a", "--client-cert-auth"),

@@ -140,6 +140,8 @@ tls_check(const Config *of, char error[CONFIG_ERROR_SIZE])
 	for (size_t k = 0; k < lengthof(flags); k++)
 		if (!check_files(&flags[k], error))
 			return false;
+	if (!config_urls_have_tls(of->listen_peer_urls))
+		return true;
 	if (*of->peer_cert_allowed_cn != '\0' && *of->peer_cert_allowed_hostname != '\0')
 		return refuse(error,
 					  "AllowedCN and AllowedHostname are mutually exclusive (cn=\"%.300s\", "
@@ -290,9 +292,34 @@ check_elections(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return true;
 }
 
-/* Checks the limits of a number, the spelling of a choice, and a list that restricts access. */
 static bool
-check_value(const Param *param, const Config *of, char error[CONFIG_ERROR_SIZE])
+check_audit_kinds(const char *list, char error[CONFIG_ERROR_SIZE])
+{
+	const char *item;
+	size_t length;
+
+	for (const char *rest = list; (item = list_next(&rest, &length)) != NULL;)
+		if (!config_list_has("read,write,auth,admin", item, length))
+			return refuse(error,
+						  "--audit-log-kinds must be a list of read, write, auth and admin "
+						  "(set to \"%s\")",
+						  list);
+	return true;
+}
+
+/* Allowed names without a TLS listener are only reported, by protection_check(). */
+static bool
+is_unused_name_list(const Param *param, const Config *of)
+{
+	bool for_peers = strncmp(param->flag, "peer-", 5) == 0;
+
+	return strstr(param->flag, "-cert-allowed-") != NULL &&
+		   !config_urls_have_tls(for_peers ? of->listen_peer_urls : config_served_urls(of));
+}
+
+bool
+config_check_value(const Param *param, const Config *of, ParamSource source,
+				   char error[CONFIG_ERROR_SIZE])
 {
 	int64_t number = param_number(param, of);
 	const char *rest = param->default_text != NULL ? param_text(param, of) : "";
@@ -305,12 +332,14 @@ check_value(const Param *param, const Config *of, char error[CONFIG_ERROR_SIZE])
 	if (param->type == PARAM_WORD && param_choice(param, text) == NULL)
 		return refuse(error, "unknown %s \"%s\": it must be one of %s", param->flag, text,
 					  param->choices);
+	if (strcmp(param->flag, "audit-log-kinds") == 0)
+		return check_audit_kinds(text, error);
 	/*
 	 * An empty entry would match nobody.  An empty list on the command line would count as not given,
 	 * and everybody would get access.  An empty filter of the audit log loses nothing.
 	 */
 	if (param->type == PARAM_STRINGS && param_guards(param) && !param_section(param)->own &&
-		(*text != '\0' || config_source(param) == SOURCE_FLAG))
+		(*text != '\0' || source == SOURCE_FLAG))
 		while (list_next(&rest, &length) != NULL)
 			if (length == 0)
 				return refuse(error, "--%s has an empty entry (set to \"%s\")", param->flag, text);
@@ -351,13 +380,6 @@ check_logs(const Config *of, char error[CONFIG_ERROR_SIZE])
 		if (++count > LOG_MAX_OUTPUTS)
 			return refuse(error, "--log-outputs: more than %d outputs", LOG_MAX_OUTPUTS);
 	}
-	rest = of->audit_log_kinds;
-	while ((item = list_next(&rest, &length)) != NULL)
-		if (!config_list_has("read,write,auth,admin", item, length))
-			return refuse(error,
-						  "--audit-log-kinds must be a list of read, write, auth and admin "
-						  "(set to \"%s\")",
-						  of->audit_log_kinds);
 	return true;
 }
 
@@ -505,7 +527,8 @@ config_check(const Config *of, char error[CONFIG_ERROR_SIZE])
 	char text[UNITS_TEXT_SIZE];
 
 	for (int i = 0; i < param_count; i++)
-		if (!check_value(&params[i], of, error))
+		if (!is_unused_name_list(&params[i], of) &&
+			!config_check_value(&params[i], of, config_source(&params[i]), error))
 			return false;
 	if (!check_urls("listen-peer-urls", of->listen_peer_urls, true, error) ||
 		!check_urls("listen-client-urls", of->listen_client_urls, true, error) ||

@@ -222,13 +222,16 @@ extern void config_file_announce(const char *path);
 
 /* ---- config_check.c: the rules BOOT-10 to BOOT-15, and what rusd does not support yet ---- */
 extern bool config_check(const Config *of, char error[CONFIG_ERROR_SIZE]);
+/* Checks the limits of a number, the spelling of a choice, and a list that restricts access. */
+extern bool config_check_value(const Param *param, const Config *of, ParamSource source,
+							   char error[CONFIG_ERROR_SIZE]);
 /* Logs a warning for each parameter that was changed but has no effect in rusd. */
 extern void config_warn(const Config *of);
 
 /* ---- config_protect.c: security settings that would be lost ---- */
 /*
  * Records that a security setting is ignored.  Returns false if it must prevent startup even without
- * --strict-security.  `param` is NULL if it is unknown, and `file` if the setting is not in a file.
+ * --strict-security.  `param` is NULL if it is unknown, and `file` (or variable) if `reason` names it.
  */
 extern bool protection_ignore(const Param *param, const char *file, const char *reason);
 extern void protection_forget(void);

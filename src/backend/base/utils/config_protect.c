@@ -130,28 +130,32 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 				char error[CONFIG_ERROR_SIZE])
 {
 	char number[32];
-	char variable[VARIABLE_SIZE];
+	char name[VARIABLE_SIZE];
 	const char *value;
 	ParamRole role = param_role(param);
 	bool protects = asks_for_protection(param, outside);
 
 	Assert(param->today == NULL && source != SOURCE_DEFAULT);
+	if (source == SOURCE_FLAG)
+		(void) snprintf(name, sizeof(name), "--%s", param->flag);
+	else
+		param_variable(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", name,
+					   sizeof(name));
 	if (role == PARAM_LISTENS
 			? file_drops_tls(param, outside)
 			: protects && file_has(param) && values_differ(param, outside, &config))
 	{
-		param_variable(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", variable,
-					   sizeof(variable));
 		(void) refuse(error,
-					  "%s%s conflicts with the configuration file %.600s, and ignoring it could "
+					  "%s conflicts with the configuration file %.600s, and ignoring it could "
 					  "leave this member less protected: set it only in the file",
-					  source == SOURCE_FLAG ? "--" : "",
-					  source == SOURCE_FLAG ? param->flag : variable, config.config_file);
+					  name, config.config_file);
 		return protection_ignore(param, NULL, error);
 	}
 	/* Empty values are taken too, because later checks refuse some of them. */
 	if (file_has(param) || (role != PARAM_RESTRICTS && role != PARAM_IDENTIFIES))
 		return true;
+	if (!config_check_value(param, outside, source, error))
+		return protection_ignore(param, name, error);
 	(void) snprintf(number, sizeof(number), "%" PRId64, param_number(param, outside));
 	value = param->default_text != NULL ? param_text(param, outside) : number;
 	return config_take(param, value, source, error);

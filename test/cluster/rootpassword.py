@@ -208,6 +208,9 @@ def test_file_differs(program: str) -> None:
         node.start()
         reports(1)
         check(node.healthy() and not accepts(node, "hunter2") and not node.logged("hunter2"), "the file has another effect")
+        table = subprocess.check_output([program + "ctl", "--endpoints=127.0.0.1:%d" % node.client, "--user=root:first", "--dial-timeout=%ds" % PATIENCE,
+                                         "--command-timeout=%ds" % PATIENCE, "endpoint", "status", "-w", "table"], text=True)
+        check(" ok " in table and "does not hold the password" in table, table)
         change("first", "hunter2")
         reports(0)
         change("hunter2", "third")

@@ -253,13 +253,21 @@ def variables(container: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("image, is_old", [
     ("0.15.0", True), ("v0.15.0-patched", True), ("3.7.1-rusd.0.15.0-debian", True), ("stable,image.version=0.15.0", True),
-    ("0.17.0", False), ("3.7.1-rusd.0.17.0.1", False), ("0.1.0", False), ("stable", False), ("0.15.0,image.version=0.17.0", False)])
+    ("0.17.0", False), ("3.7.1-rusd.0.17.0.1", False), ("0.1.0", False), ("stable", False), ("0.15.0,image.version=0.17.0", False),
+    ("0.12.0", False), ("0.15.3", False), ("0.150.0", False)])
 def test_pinned_image(image: str, is_old: bool) -> None:
     objects = render("auth.existingSecret=root,image.tag=" + image)
     flags = {word.partition("=")[0] for word in containers(next(pods(objects)))[0]["command"]}
     newer = {"--members-file", "--shutdown-quorum-wait", "--auto-enable-auth", "--peer-secret-file"}
     check(flags & newer == (set() if is_old else newer), str(flags))
     check(("Job/kv-rusd-declare" in objects) == ("Secret/kv-rusd-peer-tls" in objects) == is_old, str(list(objects)))
+
+
+@pytest.mark.parametrize("values", [
+    "s3.path=<bucket>/etcd", "image.repository=[fd00::1]:5000/rusd", "image.repository=example.com/rusd:1@sha256,image.tag=" + "a" * 64,
+    "archive.enabled=true,s3.path=bucket,archive.rehearsal.toTime=latest,image.tag=0.17.0", "restore.source=bucket/a,image.tag=3.7.1-rusd.0.17.1"])
+def test_unusual_values(values: str) -> None:
+    check("StatefulSet/kv-rusd" in render(values), "no members")
 
 
 @pytest.mark.parametrize("value, headless", [("", "kv-rusd-peers"), ("kv-rusd-headless", "kv-rusd-headless")])
@@ -325,7 +333,7 @@ def test_restore_steps() -> None:
 @pytest.mark.parametrize("values, message", [
     ("quotaBytes=8", "means 8 bytes"), ("quotaBytes=10Gi", "does not fit"), ("persistence.size=1Gi", "does not fit"), ("persistence.size=64Mi", "less than 100M"),
     ("jobResources.requests.memory=64", "means 64 bytes"), ("jobResources.limits.memory=48Mi", "less than 64Mi"), ("resources.limits.cpu=500", "cores"),
-    ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path")])
+    ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path"), ("s3.path=s3://bucket", "plain path")])
 def test_warning(values: str, message: str) -> None:
     """Earlier charts accepted such values, and their pods may run."""
     check(message in render(values)["ConfigMap/kv-rusd"]["metadata"]["annotations"]["rusd/warnings"], "no warning")
@@ -345,8 +353,11 @@ ARCHIVE = "archive.enabled=true,s3.path=bucket,"
     ("resources.limits.memory=512m", "means 0.512 bytes"), ("resources.requests.cpu=500M", "cores"),
     ("resources.requests.memory=1Gi", "exceeds"), ("resources.limit.memory=1Gi", "limit"), ("resources.limits.mem=1Gi", "no such resource"),
     (ARCHIVE + "resources.limits.memory=128Mi", "at least 256M"), (ARCHIVE + "archive.timeout=5", "timeout"), (ARCHIVE + "archive.timeout=25h", "at most 24h"),
-    ("backup.enabled=true", "s3.path is required"), ("archive.enabled=true", "s3.path is required"), ("s3.path=s3://bucket", "without a scheme"),
-    ("s3.path=remote:bucket", "BUCKET/PREFIX"), (ARCHIVE + "s3.path=bucket/../other", "plain path"), (ARCHIVE + "s3.path=bucket/$(POD)", "plain path"),
+    ("backup.enabled=true", "s3.path is required"), ("archive.enabled=true", "s3.path is required"),
+    ("backup.enabled=true,s3.path=s3://bucket", "without a scheme"), ("backup.enabled=true,s3.path=remote:bucket", "BUCKET/PREFIX"),
+    (ARCHIVE + "archive.rehearsal.toRevision=3,image.tag=3.7.1-rusd.0.17.0.1", "too old"), ("restore.source=bucket/a,image.tag=0.17.0", "too old"),
+    (ARCHIVE + "archive.rehearsal.toTime=2026-12-21T13:03:20Z,image.version=0.17.0", "too old"),
+    (ARCHIVE + "s3.path=bucket/../other", "plain path"), (ARCHIVE + "s3.path=bucket/$(POD)", "plain path"),
     ("s3.endpoint=s3://bucket", "endpoint"), ("backup.schedule=hourly", "schedule"),
     ("s3.path=bucket,restore.snapshot=old.db", "requires replicas=1"), ("restore.toRevision=7", "require archive.enabled"),
     (ARCHIVE + "restore.toTime=2026-12-21T13:03:20", "with a zone"), (RECOVERY + ",restore.toRevision=7", "set either"),

@@ -81,7 +81,7 @@ values get only a warning, because a release that runs with them must remain upg
 {{- fail (printf "%s is not a valid name for a Service: set fullnameOverride" (include "rusd.name" .)) -}}
 {{- end -}}
 {{- range $key, $path := dict "image.repository" .Values.image.repository "global.imageRegistry" (.Values.global.imageRegistry | default "none") -}}
-{{- if not (regexMatch `^[-\w.]+(:[0-9]+)?(/[a-z0-9][-a-z0-9_.]*)*(@sha256)?/?$` $path) -}}
+{{- if not (regexMatch `^([-\w.]+|\[[[:xdigit:]:]+\])(:[0-9]+)?(/[a-z0-9][-a-z0-9_.]*)*((:[-\w.]+)?@sha256)?/?$` $path) -}}
 {{- fail (printf "%s: %q must be like registry.example.com/path, without a scheme or tag" $key $path) -}}
 {{- end -}}
 {{- end -}}
@@ -132,15 +132,16 @@ values get only a warning, because a release that runs with them must remain upg
 {{- define "rusd.checkStorage" -}}
 {{- $restore := .Values.restore -}}
 {{- $rehearsal := .Values.archive.rehearsal -}}
+{{- $usesBucket := or (include "rusd.usesArchive" .) .Values.backup.enabled $restore.snapshot -}}
 {{- /* Kubernetes expands $(NAME) in a command. That can suit snapshots, but an archive needs one path. */}}
 {{- range $key, $path := dict "s3.path" .Values.s3.path "restore.snapshot" $restore.snapshot "restore.source" $restore.source -}}
 {{- if regexMatch `//|(^|/)\.\.?(/|$)|\$[($]|[[:cntrl:]]|^\s|\s$|^/$` ($path | default "") -}}
 {{- $text := printf "%s: %q must be a plain path, without a scheme such as s3://" $key $path -}}
-{{- if or (include "rusd.usesArchive" $) (contains "://" $path) -}}
+{{- if or (include "rusd.usesArchive" $) (and $usesBucket (contains "://" $path)) -}}
 {{- fail $text -}}
 {{- end -}}
 {{- include "rusd.warn" (list $ $text) -}}
-{{- else if and (ne $key "restore.snapshot") (not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` ($path | default ""))) -}}
+{{- else if and $usesBucket (ne $key "restore.snapshot") (not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` ($path | default ""))) -}}
 {{- fail (printf "%s: %q must be BUCKET or BUCKET/PREFIX" $key $path) -}}
 {{- end -}}
 {{- end -}}
@@ -158,6 +159,12 @@ values get only a warning, because a release that runs with them must remain upg
 {{- end -}}
 {{- if and (or $rehearsal.toTime $rehearsal.toRevision) (not .Values.archive.enabled) -}}
 {{- fail "archive.rehearsal.toTime and archive.rehearsal.toRevision require archive.enabled" -}}
+{{- end -}}
+{{- $version := include "rusd.imageVersion" . -}}
+{{- if and $version (or $restore.source $rehearsal.toRevision (ne ($rehearsal.toTime | default "latest") "latest")) -}}
+{{- if semverCompare "<0.17.1" $version -}}
+{{- fail (printf "rusd %s is too old for restore.source and a rehearsal's time or revision: use an image with 0.17.1 or later, or correct image.version" $version) -}}
+{{- end -}}
 {{- end -}}
 {{- if and $restore.source (or $restore.snapshot .Values.persistence.takeOverEtcd) -}}
 {{- fail "restore.source conflicts with restore.snapshot and persistence.takeOverEtcd" -}}

@@ -11,14 +11,19 @@
 {{ include "rusd.name" . }}.{{ .Release.Namespace }}
 {{- end -}}
 
+{{/* Empty if unknown. A bare tag is the user's own numbering, unless it is an older version that this chart runs. */}}
+{{- define "rusd.imageVersion" -}}
+{{- $inTag := .Values.image.tag | default "" | regexFind `rusd[-.]v?\d+\.\d+(\.\d+)?|^v?0\.1[4-7](\.0)?([^.\d]|$)` -}}
+{{- .Values.image.version | default (regexFind `\d+\.\d+(\.\d+)?` $inTag) -}}
+{{- end -}}
+
 {{/*
 Whether the image predates --members-file. If a pinned tag or digest shows no version, it counts as
 old while the installed StatefulSet has it without that flag.
 */}}
 {{- define "rusd.oldImage" -}}
 {{- $tag := .Values.image.tag | default "" -}}
-{{- /* A bare version below 0.10 is more likely the user's own numbering. */}}
-{{- $version := .Values.image.version | default (regexFind `rusd[-.]v?\d+\.\d+|^v?0\.[1-9]\d+` $tag | regexFind `\d+\.\d+`) -}}
+{{- $version := include "rusd.imageVersion" . -}}
 {{- if $version -}}
 {{- if semverCompare "<0.16.0" $version }}true{{ end -}}
 {{- else if $tag -}}

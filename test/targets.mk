@@ -108,7 +108,7 @@ check-tsan:
 	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
 $(call suite, check-libfuzzer, libfuzzer-programs, $(MANUAL) $$(FUZZ_ONLY:%='test/fuzz/corpora.py::test_libfuzzer[%]'))
 check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
-$(call suite, check-pooled, all, -m pooled)
+$(call suite, check-pooled, all inject-build, -m pooled)
 $(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compilers_agree)
 simulators:
 	+@$(foreach cc,gcc clang,$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true

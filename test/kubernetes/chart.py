@@ -333,7 +333,8 @@ def test_restore_steps() -> None:
 @pytest.mark.parametrize("values, message", [
     ("quotaBytes=8", "means 8 bytes"), ("quotaBytes=10Gi", "does not fit"), ("persistence.size=1Gi", "does not fit"), ("persistence.size=64Mi", "less than 100M"),
     ("jobResources.requests.memory=64", "means 64 bytes"), ("jobResources.limits.memory=48Mi", "less than 64Mi"), ("resources.limits.cpu=500", "cores"),
-    ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path"), ("s3.path=s3://bucket", "plain path")])
+    ("s3.path=bucket/../other", "plain path"), ("s3.path=bucket/$(POD)", "plain path"), ("s3.path=s3://bucket", "plain path"),
+    ("s3.path=remote:bucket", "BUCKET/PREFIX")])
 def test_warning(values: str, message: str) -> None:
     """Earlier charts accepted such values, and their pods may run."""
     check(message in render(values)["ConfigMap/kv-rusd"]["metadata"]["annotations"]["rusd/warnings"], "no warning")

@@ -40,7 +40,7 @@ f6b53d1:
       check(done.returncode == 0 if values == "image.tag=3.7.1-rusd.0.15.0"
             else done.returncode == 0 and message in done.stdout if values in (
                 "quotaBytes=8", "quotaBytes=10Gi", "persistence.size=1Gi", "jobResources.requests.memory=64",
-                "s3.path=bucket/../other", "s3.path=bucket/$(POD)")
+                "s3.path=bucket/../other", "s3.path=bucket/$(POD)", "s3.path=s3://bucket", "s3.path=remote:bucket")
             else done.returncode != 0 and message in done.stderr, done.stderr)
 
 c6ff8e1:

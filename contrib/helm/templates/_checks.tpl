@@ -141,8 +141,12 @@ values get only a warning, because a release that runs with them must remain upg
 {{- fail $text -}}
 {{- end -}}
 {{- include "rusd.warn" (list $ $text) -}}
-{{- else if and $usesBucket (ne $key "restore.snapshot") (not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` ($path | default ""))) -}}
-{{- fail (printf "%s: %q must be BUCKET or BUCKET/PREFIX" $key $path) -}}
+{{- else if and (ne $key "restore.snapshot") (not (regexMatch `^(/?\w[-\w.]+(/.*)?)?$` ($path | default ""))) -}}
+{{- $text := printf "%s: %q must be BUCKET or BUCKET/PREFIX" $key $path -}}
+{{- if $usesBucket -}}
+{{- fail $text -}}
+{{- end -}}
+{{- include "rusd.warn" (list $ $text) -}}
 {{- end -}}
 {{- end -}}
 {{- range $key, $target := dict "restore" $restore "archive.rehearsal" $rehearsal -}}

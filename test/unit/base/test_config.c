@@ -495,6 +495,9 @@ tls_needs_what_it_needs(void **state)
 	assert_non_null(strstr(errors, "\"flag\":\"peer-client-cert-auth\""));
 
 	accepted("--peer-client-cert-file=a");
+	told("--peer-client-cert-file cannot take effect");
+	accepted("--peer-client-key-file=a");
+	told("--peer-client-key-file cannot take effect");
 	accepted("--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b");
 	told("--peer-cert-allowed-hostname cannot take effect");
 	refused(PEER_HTTPS "--peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b",

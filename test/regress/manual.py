@@ -103,6 +103,13 @@ def test_man_page_is_complete(known: Known) -> None:
     check(not missing, "doc/rusdctl.1 lacks %s" % missing)
 
 
+def test_no_option_hides_a_global_one(known: Known) -> None:
+    """Aliases pass global options to every command.  The one exception is released, and keeps both meanings."""
+    reserved = {option for command, option in known.takes if command == "rusdctl"} | {"--timeout"}      # etcdutl adds this one
+    hiding = {(command, option) for command, option in known.takes if command != "rusdctl" and option in reserved}
+    assert hiding == {("rusdctl snapshot changes", "--key")}
+
+
 def test_faults_are_found(known: Known) -> None:
     for line, fault in (("rusd --nmae n1", "--nmae"), ("rusdctl gte a", "rusdctl gte"), ("rusdctl get a --perfix", "rusdctl get --perfix"),
                         ("rusdctl --endpoints a:1 snapshot svae f", "rusdctl snapshot svae"), ("rusdctl get --rev --prefix a", None)):

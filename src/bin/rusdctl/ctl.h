@@ -94,6 +94,7 @@ typedef struct Flag
 	const char *choices;       /* separated by blanks, or NULL if any value is allowed */
 	char letter;               /* '\0' if there is none */
 	bool given;                /* as an argument or as a variable */
+	int count;                 /* occurrences on the command line */
 } Flag;
 
 typedef int RunCommand(int argc, char **argv);
@@ -126,6 +127,8 @@ extern bool options_parse(int *argc, char **argv, Flag *own, Flag *global, const
 extern const Flag *option_named(const char *word, size_t length, Flag *own, Flag *global);
 /* Was the global option given, as an argument or as a variable? */
 extern bool is_given(const char *name);
+/* How often does the command line have this option of the table? */
+extern int option_count(Flag *table, const char *name);
 /* Sets global flags from the variables RUSDCTL_<FLAG> or ETCDCTL_<FLAG>. */
 extern void options_environment(void);
 /*

@@ -413,6 +413,12 @@ is_given(const char *name)
 	return find_flag(global_flags, name, strlen(name), '\0')->given;
 }
 
+int
+option_count(Flag *table, const char *name)
+{
+	return find_flag(table, name, strlen(name), '\0')->count;
+}
+
 const char *
 concealed(char *argument)
 {
@@ -432,6 +438,7 @@ options_take(Flag *flag, const char *value, const char **error)
 	if (flag->kind == FLAG_SECRET)
 		value = concealed((char *) (uintptr_t) value);
 	flag->given = true;
+	flag->count++;
 	if (assign(flag, value, &why))
 		return true;
 	if (flag->letter != '\0')

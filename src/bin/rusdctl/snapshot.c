@@ -233,17 +233,55 @@ archive_time(const char *text)
 
 static const char *directory;
 static const char *changes_prefix;
+static const char *ambiguous_key;
 static ChangeListing listing;
 
 static Flag changes_flags[] = {
 	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
 	{"after-revision", FLAG_INT, &listing.after, "list changes after this revision", "the oldest"},
-	{"key", FLAG_TEXT, &listing.key, "list only changes of this key"},
+	{"exact-key", FLAG_TEXT, &listing.key, "list only changes of this key"},
+	{"key", FLAG_TEXT, &ambiguous_key, "private key for --cert; otherwise the same as --exact-key"},
 	{"prefix", FLAG_TEXT, &changes_prefix, "list only changes of keys with this prefix"},
 	{"times", FLAG_BOOL, &listing.has_times,
 	 "begin each line with the time in UTC, or - if it is unknown"},
 	{0}};
+
+/* Both meanings of --key are released.  Each certificate takes one, and a further one is the filter. */
+static bool
+is_key_a_filter(void)
+{
+	const char *variable;
+	bool has_cert_variable = *options_variable("cert", &variable) != '\0';
+	bool has_key_variable = *options_variable("key", &variable) != '\0';
+	int private_keys = option_count(global_flags, "cert");
+
+	if (!has_key_variable && has_cert_variable)
+		private_keys = Max(private_keys, 1);
+	/* A flag overrides RUSDCTL_KEY, but never ETCDCTL_KEY. */
+	if (has_key_variable && strcmp(variable, "ETCDCTL_KEY") == 0)
+		private_keys = 0;
+	return option_count(changes_flags, "key") > private_keys;
+}
+
+static void
+choose_filter(void)
+{
+	bool uses_key = is_key_a_filter();
+	struct stat about;
+
+	if (uses_key && listing.key != NULL)
+		ctl_fail(EXIT_BAD_ARGS, "--key cannot be used with --exact-key, except as the key of --cert");
+	if (uses_key)
+		listing.key = ambiguous_key;
+	if (listing.key != NULL && changes_prefix != NULL)
+		ctl_fail(EXIT_BAD_ARGS, "%s cannot be used with --prefix", uses_key ? "--key" : "--exact-key");
+	if (uses_key && stat(listing.key, &about) == 0 && S_ISREG(about.st_mode))
+		ctl_complain("Warning: --key names a file, but has no --cert: listing only the changes of the key \"%s\" (use --exact-key for a filter)", listing.key);
+	listing.is_prefix = changes_prefix != NULL;
+	if (listing.is_prefix)
+		listing.key = changes_prefix;
+}
 
 static int
 run_changes(int argc, char **argv)
@@ -252,11 +290,7 @@ run_changes(int argc, char **argv)
 
 	if (argc > 1 || (directory == NULL && remote_archive == NULL) || listing.after < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
-	if (listing.key != NULL && changes_prefix != NULL)
-		ctl_fail(EXIT_BAD_ARGS, "--key cannot be used with --prefix");
-	listing.is_prefix = changes_prefix != NULL;
-	if (listing.is_prefix)
-		listing.key = changes_prefix;
+	choose_filter();
 	source = archive_source(argv[0], directory, (RestoreTarget){.revision = listing.after}, true);
 	offline_begin("changes", "info", NULL);
 	/* leave() would report an unwritable standard output again. */

@@ -12,6 +12,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -22,7 +23,8 @@ import pytest
 
 from disk_full import loop_mounted, tmpfs
 from group import Group, Grouped
-from node import SLOW_DISK, SLOW_WRITES, Client, Node, free_ports, missing, noise, wait_until
+from identity import history_of
+from node import SLOW_DISK, SLOW_WRITES, Client, Node, children_of, free_ports, missing, noise, wait_until
 from restoring import MIB, archive_up_to_now, ctl, number, put, put_all
 
 ARCHIVING = ["--archive-timeout=1s", "--backup-interval=6h"]
@@ -105,7 +107,7 @@ def test_both_meanings_of_key(source: Node, top: pathlib.Path) -> None:
 
 
 @pytest.mark.slow
-def test_rehearsal_compares_with_the_cluster(program: str, source: Node, top: pathlib.Path) -> None:
+def test_rehearsal_compares_with_the_cluster(source: Node, top: pathlib.Path) -> None:
     stale = nested_copy(top)
     live, old = (["snapshot", "rehearse", "--command-timeout=1m", "--archive=%s" % path] for path in (top / "flat", stale))
     with contextlib.closing(Client(source.endpoint)) as client:
@@ -115,22 +117,106 @@ def test_rehearsal_compares_with_the_cluster(program: str, source: Node, top: pa
         assert not list(stale.glob("rehears*"))
         client.put(b"first", b"3")
         assert re.search('match the cluster.*"revision": 4', ctl(source, *live))
+        wait_until(lambda: source.metrics()["rusd_archive_revision"] == 4, "the member reports the revision as archived")
         assert "ends at revision 3, but the cluster had revision 4" in ctl(source, *old, "--archive-wait=0s", fails=True)
         assert list(stale.glob("rehearsal-failed-*"))
         compact(client, 4)
         assert "not compared" in ctl(source, *old, "--to-revision=3")
         assert "differ" not in ctl(source, *live)
     assert "not compared" in ctl(source, *old, "--cacert=missing")
+
+
+def rehearse(node: Node, archive: pathlib.Path, *options: str, **variables: str) -> tuple[str, str]:
+    """Returns the outcome and the messages.  The node's endpoint is exported, unless an option names one."""
+    for marker in archive.glob("rehears*"):
+        marker.unlink()
+    if "--endpoints" not in options:
+        variables.setdefault("ETCDCTL_ENDPOINTS", node.endpoint)
+    done = subprocess.run([node.program + "ctl", "snapshot", "rehearse", "--archive", archive, *options], env=os.environ | variables,
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    print(done.stderr)
+    outcomes = {(0, "rehearsed"): "passed", (1, "rehearsal-failed"): "failed", (1,): "incomplete"}
+    return outcomes[(done.returncode, *(marker.name.rpartition("-")[0] for marker in archive.glob("rehears*")))], done.stderr
+
+
+def restart(node: Node, *flags: str) -> None:
+    node.stop()
+    node.flags = [flag for flag in node.flags if not flag.startswith(("--archive-", "--backup-"))] + list(flags)
+    node.start()
+
+
+@pytest.mark.slow
+def test_rehearsal_with_another_cluster(program: str, source: Node, top: pathlib.Path) -> None:
+    def is_no_evidence(other: Node, kind: str) -> None:
+        for options, expected in ([], "passed"), (["--endpoints", other.endpoint], "incomplete"):
+            outcome, said = rehearse(other, archive, *options)
+            assert outcome == expected and "endpoints belong to " + kind in said
+
+    archive = nested_copy(top)
     with Node(program) as other:
-        assert "endpoints belong to cluster" in ctl(other, *old, fails=True)
+        for _ in range(5):
+            put(other, b"other", b"1")
+        is_no_evidence(other, "cluster")
+        assert "match the cluster" in rehearse(source, archive, ETCDCTL_ENDPOINTS=other.endpoint + "," + source.endpoint)[1]
+        ctl(other, "user", "add", "root:secret")
+        ctl(other, "auth", "enable")
+        for user in "", "root", "root:wrong", "root:secret":
+            assert rehearse(other, archive, ETCDCTL_USER=user)[0] == "passed"
 
     # The same addresses give the same cluster ID.
     source.stop()
     with Node(program, ports=[source.client, source.peer]) as twin:
-        put(twin, b"first", b"1")
-        assert "cluster is only at 2" in ctl(twin, *old, fails=True)
-        put(twin, b"second", b"other")
-        assert "keys differ" in ctl(twin, *old, fails=True)
+        wait_until(lambda: history_of(twin), "a history ID")
+        is_no_evidence(twin, "history")
+
+
+@pytest.mark.slow
+def test_rehearsal_after_a_rollback(source: Node, top: pathlib.Path) -> None:
+    source.stop()
+    shutil.copytree(source.data, top / "copy", symlinks=True)
+    source.start()
+    put(source, b"third", b"abandoned")
+    archive_up_to_now(source, str(top / "flat"))
+    source.stop()
+    archive = nested_copy(top)
+    shutil.rmtree(source.data)
+    shutil.move(top / "copy", source.data)
+    restart(source)
+    for text in "cluster is only at 3", "keys differ":
+        outcome, said = rehearse(source, archive)
+        assert outcome == "failed" and text in said
+        put(source, b"third", b"other")
+
+
+@pytest.mark.slow
+def test_rehearsal_before_a_write_is_due(program: str, top: pathlib.Path) -> None:
+    archive = top / "bucket"
+    archive.mkdir()
+    with Node(program, ["--archive-remote=%s" % archive, "--archive-timeout=1h", "--backup-interval=6h"]) as node:
+        wait_until(lambda: list(archive.glob("*/*.db")), "a backup", SLOW_DISK)
+        put(node, b"recent", b"1")
+        for options, expected in ([], "passed"), (["--endpoints", node.endpoint], "passed"), (["--archive-wait=1s"], "incomplete"):
+            outcome, said = rehearse(node, archive, *options)
+            assert outcome == expected and "had revision 2" in said and ("match the cluster" in said) == (outcome == "passed")
+
+        def is_waiting(pid: int) -> bool:
+            caught = re.search(r"SigCgt:\s*(\w+)", pathlib.Path("/proc/%d/status" % pid).read_text())[1]
+            return bool(int(caught, 16) >> signal.SIGTERM - 1 & 1)
+        with subprocess.Popen([program + "ctl", "--endpoints", node.endpoint, "snapshot", "rehearse", "--archive", archive, "--archive-wait=2h"]) as job:
+            try:
+                wait_until(lambda: any(map(is_waiting, children_of(job.pid))), "the rehearsal waits")
+            finally:
+                job.terminate()
+        assert job.returncode == 1 and not list(archive.glob("rehears*"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flags, wait", [([], "0s"), (["--archive-command=true", "--archive-timeout=1s"], "31s")], ids=["no-archiving", "command-copies-nothing"])
+def test_rehearsal_of_an_abandoned_archive(source: Node, top: pathlib.Path, flags: list[str], wait: str) -> None:
+    restart(source, *flags)
+    put(source, b"third", b"3")
+    outcome, said = rehearse(source, nested_copy(top), "--archive-wait=" + wait)
+    assert outcome == "failed" and "revision 4 is overdue" in said
 
 
 @pytest.mark.slow

@@ -315,6 +315,7 @@ def test_daily_rehearsal(timeout: str, compares: bool, flags: list[str]) -> None
     """A long archive.timeout must not make it fail."""
     job = containers(list(pods(render(ARCHIVE + "archive.timeout=" + timeout)))[-1])[-1]
     check(("RUSDCTL_ENDPOINTS" in variables(job)) == compares and [word for word in job["command"] if "-wait" in word] == flags, str(job))
+    check(("--endpoints=$(RUSDCTL_ENDPOINTS)" in job["command"]) == compares, str(job))
 
 
 def test_restore_steps() -> None:

@@ -29,6 +29,10 @@ template:
           - --rclone-program=/opt/rclone/rclone
           - --initial-cluster-token={{ include "rusd.token" . }}
           - --data-dir=/var/tmp/rehearsal
+          {{- if $compares }}
+          {{- /* Unlike the variable, the flag fails the Job if the archive belongs to another cluster. */}}
+          - --endpoints=$(RUSDCTL_ENDPOINTS)
+          {{- end }}
           {{- if $target.toRevision }}
           - --to-revision={{ int64 $target.toRevision }}
           {{- else if and $target (ne $target.toTime "latest") }}

@@ -10,9 +10,9 @@
 #include "backup/restore/restore.h"
 
 /*
- * Notes the cluster's revision, which the archive must reach within `wait_ns`.  Returns NULL if no
+ * Notes the cluster's revision, for which the rehearsal waits up to `wait_ns`.  Returns NULL if no
  * endpoints were given, or with a warning if none responds.
  */
-extern const RestoreCheck *rehearsal_check(int64_t wait_ns);
+extern const RestoreCheck *rehearsal_check(int64_t wait_ns, bool is_wait_given);
 
 #endif /* RUSDCTL_REHEARSE_H */

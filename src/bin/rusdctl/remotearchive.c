@@ -105,6 +105,10 @@ remote_archive_supervise(const Archive *archive)
 		remote_archive_warn(
 			ctl_printf("could not remove %s: %s", archive->scratch, strerror(errno)));
 	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+	if (status == EXIT_INCONCLUSIVE)
+		ctl_fail(
+			EXIT_ERROR,
+			"the comparison with the cluster is incomplete, so this rehearsal is not recorded");
 	if (archive->purpose == PURPOSE_REHEARSAL && !archive_has_target(archive))
 		remote_archive_record(archive->catalog, status == 0);
 	else if (archive->purpose == PURPOSE_REHEARSAL && status == 0)

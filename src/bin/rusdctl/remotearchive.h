@@ -9,6 +9,9 @@
 
 #include "backup/catalog/archive.h"
 
+/* A rehearsal that exits with this status is not recorded.  The user sees EXIT_ERROR. */
+#define EXIT_INCONCLUSIVE 125
+
 extern const char *remote_archive;
 extern const char *remote_archive_program;
 

@@ -271,13 +271,17 @@ choose_filter(void)
 	struct stat about;
 
 	if (uses_key && listing.key != NULL)
-		ctl_fail(EXIT_BAD_ARGS, "--key cannot be used with --exact-key, except as the key of --cert");
+		ctl_fail(EXIT_BAD_ARGS,
+				 "--key cannot be used with --exact-key, except as the key of --cert");
 	if (uses_key)
 		listing.key = ambiguous_key;
 	if (listing.key != NULL && changes_prefix != NULL)
-		ctl_fail(EXIT_BAD_ARGS, "%s cannot be used with --prefix", uses_key ? "--key" : "--exact-key");
+		ctl_fail(EXIT_BAD_ARGS, "%s cannot be used with --prefix",
+				 uses_key ? "--key" : "--exact-key");
 	if (uses_key && stat(listing.key, &about) == 0 && S_ISREG(about.st_mode))
-		ctl_complain("Warning: --key names a file, but has no --cert: listing only the changes of the key \"%s\" (use --exact-key for a filter)", listing.key);
+		ctl_complain("Warning: --key names a file, but has no --cert: listing only the changes of "
+					 "the key \"%s\" (use --exact-key for a filter)",
+					 listing.key);
 	listing.is_prefix = changes_prefix != NULL;
 	if (listing.is_prefix)
 		listing.key = changes_prefix;
@@ -490,7 +494,7 @@ run_rehearse(int argc, char **argv)
 				 "snapshot rehearse needs --archive-remote or --archive, and no arguments");
 	source.archive = archive_prepare(archive, data_dir != NULL ? data_dir : scratch_directory(),
 									 rehearsed_token, recovery_target(), PURPOSE_REHEARSAL);
-	source.check = rehearsal_check(archive_wait);
+	source.check = rehearsal_check(archive_wait, option_count(rehearse_flags, "archive-wait") > 0);
 	data_dir = ctl_printf("%s/restored", source.archive->scratch);
 	/* A restore refuses the ID of the archived cluster. */
 	token = source.archive->scratch;

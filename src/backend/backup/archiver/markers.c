@@ -13,7 +13,6 @@
 
 /* Prefixes of the marker files.  An ID of 16 hexadecimal digits follows. */
 #define CLUSTER_OWNER "cluster-"
-#define HISTORY_OWNER "history-"
 #define OWNER_PREFIX_BYTES (sizeof(CLUSTER_OWNER) - 1)
 
 typedef struct Marker

@@ -89,6 +89,8 @@ archived_add(void *files, const StorageEntry *entry)
 		(void) snprintf(found->refusal, sizeof(found->refusal), "%s", entry->name);
 		found->refused_ns = entry->stored_ns;
 	}
+	if (strncmp(entry->name, HISTORY_OWNER, strlen(HISTORY_OWNER)) == 0)
+		found->owner_id = strtoull(entry->name + strlen(HISTORY_OWNER), NULL, 16);
 	found->is_chosen |= strcmp(entry->name, ARCHIVE_CHOSEN) == 0;
 	if (!archived_parse(entry, &file))
 		return true;

@@ -500,6 +500,15 @@ activity_add_versions(MetricsPage *page, const ControlState *control, const char
 }
 
 static void
+add_archive_timeout(MetricsPage *page)
+{
+	metrics_head(page, "rusd_archive_timeout_seconds", "gauge",
+				 "The value of --archive-timeout; 0 if this member does not archive.");
+	metrics_add(page, config_archives() ? (double) config.archive_timeout / 1e9 : 0,
+				"rusd_archive_timeout_seconds");
+}
+
+static void
 add_history(MetricsPage *page, const Shm *shm)
 {
 	RootHistory history;
@@ -654,6 +663,7 @@ metrics_of_member(MetricsPage *page, const Shm *shm, const ControlState *control
 	add_certificates(page, shm->requests->certificates);
 	add_repairs(page, shm->repairs);
 	add_history(page, shm);
+	add_archive_timeout(page);
 	add_restore(page, &store->restored);
 	add_states(page, shm);
 	(void) link_see_witness(shm, clock_os.monotonic_ns(&clock_os), &witness);

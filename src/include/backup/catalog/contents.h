@@ -42,6 +42,7 @@ typedef struct ArchivedFiles
 	uint64_t stored_ns;            /* of the file that was stored last */
 	char refusal[PART_NAME_BYTES]; /* the name of the newest ARCHIVE_REFUSED file, or "" */
 	uint64_t refused_ns;
+	uint64_t owner_id; /* in the name of a HISTORY_OWNER file, or 0 */
 } ArchivedFiles;
 
 extern bool archived_parse(const StorageEntry *entry, ArchivedFile *file);

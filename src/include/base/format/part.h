@@ -23,6 +23,8 @@
 #define PART_NAME_BYTES 40
 /* A cluster with a conflicting history leaves an empty file: this prefix and its cluster ID. */
 #define ARCHIVE_REFUSED "refused-"
+/* So does the owner of an --archive-dir, with its history ID. */
+#define HISTORY_OWNER "history-"
 
 typedef struct PartHeader
 {

@@ -15,12 +15,6 @@ from upgrade import LAST, released
 
 pytestmark = pytest.mark.plain
 
-# The release's wording of messages that the tests quote.
-OLD_TEXTS = {"two clusters with different histories": "two histories are in reach",
-             "has the data of an earlier cluster": "has those of an earlier cluster",
-             "--archive-dir has backups or WAL of an earlier cluster": "--archive-dir has those of an earlier cluster",
-             "which is not in --initial-cluster, has connected to it": "which is not in --initial-cluster, has called it"}
-
 
 @pytest.fixture(autouse=True, params=[("m0", "m2"), ("m1", "m3")], ids="+".join)
 def old_members(request, monkeypatch, program):
@@ -31,15 +25,7 @@ def old_members(request, monkeypatch, program):
             node.program = old
         launched.add(node.program)
         return launch(node, *arguments, **keywords)
-
-    def reworded(expect):
-        def call(*arguments):
-            *_, member, text = arguments
-            expect(*arguments[:-1], OLD_TEXTS.get(text, text) if member.name in request.param else text)
-        return call
     monkeypatch.setattr(Node, "launch", launch_either)
-    for name in "waits", "refuses_to_start":
-        monkeypatch.setattr(ownership, name, reworded(getattr(ownership, name)))
     yield
     assert {old, program} <= launched
 

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.quick
 EARLIER = "b69914c"             # feature level 1
 PREVIOUS = "5079c60"            # the last one without history IDs
 LEVEL_15 = "c6ff8e1"
-LAST = "f6b53d1"                # the last one before this version
+LAST = "ea38ccd"                # the last one before this version
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
 SHORT_WAL = ["--snapshot-catchup-entries=0", "--wal-keep-size=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]
@@ -262,7 +262,7 @@ def test_from_the_last_release(program: str, last: str, by_snapshot: bool) -> No
         hashes_agree(nodes)
 
 
-@pytest.mark.parametrize("commit", [LAST, pytest.param(LEVEL_15, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("commit", [LAST, *(pytest.param(commit, marks=pytest.mark.slow) for commit in ("f6b53d1", LEVEL_15))])
 @pytest.mark.busy
 def test_with_automatic_membership(program: str, commit: str, ctl: str) -> None:
     """Upgrade, rollback and a second upgrade under load and automatic membership.  In between, each version takes in an empty member of the other."""

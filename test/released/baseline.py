@@ -20,6 +20,10 @@ from node import TOP, check, missing
 SCRIPTS = "test/regress/regress.py"
 CHART = "test/kubernetes/chart.py"
 SUITES = re.compile(r"test/(regress/(?!record_)\w+|kubernetes/chart|cluster/(discovery|logs|membersfile|peer_secret|rootpassword|tls_files|unix))\.py")
+# Of these suites, only the tests of rusdctl's commands run.  Releases without pytest cannot select them.
+COMMAND_TESTS = {"test/cluster/archive_reading.py": "all_commands or rehearsal or meanings_of_key",
+                 "test/cluster/keyrecovery.py": "actions_and_undo or test_snapshot or archive_by_time or wrong_options",
+                 "test/cluster/recovery.py": "rehearsal_and_commands"}
 # These check the release's sources, not behaviour.  Each has a pytest ID and a TAP name.
 SOURCE_CHECKS = {CHART + "::test_versions": "chart: versions", "test/regress/manual.py::test_man_page_is_complete": "the man page"}
 # The calling test already holds a slot, and waiting for a second one could deadlock.
@@ -33,9 +37,10 @@ def git(*words):
 def suites(commit):
     """Returns the release's test files, or none without the history."""
     try:
-        return list(filter(SUITES.fullmatch, git("ls-tree", "-r", "--name-only", commit, "test").decode().splitlines()))
+        files = git("ls-tree", "-r", "--name-only", commit, "test").decode().splitlines()
     except (OSError, subprocess.CalledProcessError):
         return []
+    return [path for path in files if SUITES.fullmatch(path) or path in COMMAND_TESTS and "test/conftest.py" in files]
 
 
 def helm():
@@ -69,6 +74,7 @@ def execute(tree, argv, **variables):
 def run_pytest(tree, suite, build, test):
     variables = {"RECORD": "1"} if suite == SCRIPTS else {"HELM": helm()} if suite == CHART else {}
     done = execute(tree, ["-c", PYTEST, "-q", "-n0", "-W", "ignore::pytest.PytestAssertRewriteWarning", "--build=" + build,
+                          "-k", COMMAND_TESTS.get(suite, ""),
                           *("--deselect=" + name for name in SOURCE_CHECKS), suite + "::" + test if test else suite], **variables)
     check(done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED), "could not run %s:\n%s" % (suite, done.stdout))
     # Without the last line, because CI adds up all such totals.

@@ -12,15 +12,20 @@ from pathlib import Path
 import pytest
 import yaml
 
+import archive_reading
 import baseline
 import derived
+from archive_reading import top  # noqa: F401
 from node import TOP, Failure, check, missing
+from shells import SHELLS, in_shell
 from upgrade import LAST, released
 
 pytestmark = [pytest.mark.long, pytest.mark.plain, pytest.mark.timeout(1800)]
 
 COMMIT = (os.environ.get("BASELINE") or LAST)[:7]
 SUITES = baseline.suites(COMMIT)
+CLIENT_SUITES = [suite for suite in SUITES if suite in baseline.COMMAND_TESTS or
+                 Path(suite).stem in ("activity", "habits", "lock", "regress", "report", "shell", "snapshots", "usage", "users", "watch")]
 PERMITTED = yaml.safe_load(Path(TOP, "test/released/differences.yaml").read_text()).get(COMMIT, [])
 
 
@@ -75,6 +80,19 @@ def test_suite(suite, build):
     check_suite(COMMIT, suite, build, permitted("suite", suite))
 
 
+@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize("suite", CLIENT_SUITES, ids=[Path(suite).stem for suite in CLIENT_SUITES])
+def test_suite_in_shell(suite, shell, build):
+    with in_shell(shell, build) as wrapped:
+        report = baseline.failures(COMMIT, suite, wrapped, permitted("suite", suite))
+    check(not report, "behaviour differs from %s in the shell with %s (see test/released/shells.py):\n%s" % (COMMIT, shell, report))
+
+
+def test_rehearsal_with_a_long_timeout(program, top):  # noqa: F811
+    """0.17.0 passed this rehearsal, but no release has a test of it."""
+    archive_reading.test_rehearsal_before_a_write_is_due(program, top)
+
+
 def test_server_limits(program):
     check_values(derived.of_server(released(COMMIT)), derived.of_server(program), permitted("value", "server/"))
 
@@ -122,6 +140,15 @@ def test_break_refusal(broken):
     build = broken("rusd", '[[ $* != *--auto-tls* ]] || { echo "refusing to start" >&2; exit 1; }; exec "$real" "$@"')
     with pytest.raises(Failure, match="ended with status 1: refusing to start"):
         check_suite(LAST, "test/regress/flags.py", build, [], "test_made_certificate")
+
+
+@pytest.mark.parametrize("shell, script, symptom", [
+    ("alias", '[[ $* != *changes* ]] || set -- "${@/#--key/--exact-key}"', "assert 'key-3' in ''"),
+    ("variables", '[[ $* != *rehearse* ]] || { set -- --endpoints "$ETCDCTL_ENDPOINTS" "$@"; unset ETCDCTL_ENDPOINTS; }', "endpoints belong to cluster")],
+    ids=["hidden-option", "exported-endpoints"])
+def test_break_in_shell(broken, shell, script, symptom):
+    with in_shell(shell, broken("rusdctl", script + '; exec "$real" "$@"')) as wrapped:
+        assert symptom in baseline.failures(LAST, "test/cluster/recovery.py", wrapped)
 
 
 def test_stale_entries(build):

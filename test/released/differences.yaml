@@ -15,6 +15,18 @@
 # An entry for a default or limit names it.  With "lifted", it may only increase:
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
+ea38ccd:
+  - suite: test/cluster/archive_reading.py
+    test: test_rehearsal_compares_with_the_cluster
+    corrected: another history with the same cluster ID was reported as a fault of the archive
+    old: |
+      "cluster is only at 2" in ctl(twin, *old, fails=True)
+              put(twin, b"second", b"other")
+              assert "keys differ" in ctl(twin, *old, fails=True)
+    new: |
+      wait_until(lambda: __import__("identity").history_of(twin), "a history ID")
+              assert "endpoints belong to history" in ctl(twin, *old, fails=True)
+
 f6b53d1:
   - value: server/*/max-connections
     lifted: small containers accept as many connections as with 0.15.0

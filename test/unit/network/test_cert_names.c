@@ -148,13 +148,11 @@ a_name_that_does_not_fit_is_none(void **state)
 
 	(void) state;
 	assert_false(tls_common_name(certificate, name, sizeof(name)));
-	X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), NID_commonName, MBSTRING_UTF8,
-							   (const uint8_t *) "root", -1, -1, 0);
+	certs_add_common_name(certificate, MBSTRING_UTF8, "root", 4);
 	assert_true(tls_common_name(certificate, name, sizeof(name)));
 	assert_false(tls_common_name(certificate, name, sizeof(name) - 1));
 	assert_string_equal(name, "");
-	X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), NID_commonName, MBSTRING_UTF8,
-							   with_nul, sizeof(with_nul), -1, 0);
+	certs_add_common_name(certificate, MBSTRING_UTF8, with_nul, sizeof(with_nul));
 	assert_false(tls_common_name(certificate, name, sizeof(name)));
 	X509_free(certificate);
 }

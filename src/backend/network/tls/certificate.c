@@ -1,6 +1,6 @@
 /*
  * certificate.c
- *	  Reads a certificate's host names, common name and expiry.
+ *	  Reads a certificate's host names, common name and expiry, and names self-signed ones.
  *
  * src/backend/network/tls/certificate.c
  */
@@ -50,8 +50,8 @@ is_host_name(const char *name, size_t length)
 static bool
 matches_host(const ASN1_IA5STRING *name, const char *host)
 {
-	const char *pattern = (const char *) name->data;
-	size_t length = (size_t) name->length, host_length = strlen(host);
+	const char *pattern = (const char *) ASN1_STRING_get0_data(name);
+	size_t length = (size_t) ASN1_STRING_length(name), host_length = strlen(host);
 	size_t bare = host_length > 0 && host[host_length - 1] == '.' ? host_length - 1 : host_length;
 	size_t star = length > 2 && memcmp(pattern, "*.", 2) == 0 ? 1 : 0;
 
@@ -106,10 +106,11 @@ static bool
 names_is_address(const ASN1_OCTET_STRING *name, const uint8_t address[ADDRESS_BYTES])
 {
 	uint8_t named[ADDRESS_BYTES];
+	size_t length = (size_t) ASN1_STRING_length(name);
 
-	if (name->length != 4 && name->length != ADDRESS_BYTES)
+	if (length != 4 && length != ADDRESS_BYTES)
 		return false;
-	widen(name->data, (size_t) name->length, named);
+	widen(ASN1_STRING_get0_data(name), length, named);
 	return memcmp(named, address, ADDRESS_BYTES) == 0;
 }
 
@@ -217,4 +218,18 @@ tls_expiry(const X509 *leaf, const STACK_OF(X509) * others)
 		if (!is_replaced(sk_X509_value(others, i), others))
 			expiry_add(&expiry, sk_X509_value(others, i));
 	return expiry;
+}
+
+bool
+certificate_set_organization(X509 *certificate, int string_type, const char *organization)
+{
+	X509_NAME *name = X509_NAME_new();
+	bool done = name != NULL &&
+				X509_NAME_add_entry_by_txt(name, "O", string_type, (const uint8_t *) organization,
+										   -1, -1, 0) == 1 &&
+				X509_set_subject_name(certificate, name) == 1 &&
+				X509_set_issuer_name(certificate, name) == 1;
+
+	X509_NAME_free(name);
+	return done;
 }

@@ -42,9 +42,16 @@ typedef struct Verification
 	int failed_count;
 } Verification;
 
+/* OpenSSL 4.0 changed the signature of X509_STORE_CTX_check_issued_fn. */
+#if OPENSSL_VERSION_MAJOR >= 4
+typedef const X509 CallbackCert;
+#else
+typedef X509 CallbackCert;
+#endif
+
 /* Only selects candidates.  Key IDs are ignored because reissuing a CA may change them. */
 static int
-is_candidate_issuer(X509_STORE_CTX *attempt, X509 *subject, X509 *issuer)
+is_candidate_issuer(X509_STORE_CTX *attempt, CallbackCert *subject, CallbackCert *issuer)
 {
 	const Verification *verification = X509_STORE_CTX_get_app_data(attempt);
 
@@ -88,7 +95,7 @@ attempt_new(Verification *verification, X509 *leaf)
 static Bytes
 without_final_dot(const ASN1_IA5STRING *name)
 {
-	Bytes text = {name->data, (size_t) name->length};
+	Bytes text = {ASN1_STRING_get0_data(name), (size_t) ASN1_STRING_length(name)};
 
 	if (text.length > 0 && text.data[text.length - 1] == '.')
 		text.length--;

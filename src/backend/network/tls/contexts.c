@@ -135,7 +135,6 @@ add_names(X509 *certificate, const char *urls)
 static bool
 fill_certificate(X509 *certificate, EVP_PKEY *key, const char *urls)
 {
-	X509_NAME *name = X509_get_subject_name(certificate);
 	time_t now = (time_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
 	int64_t years = Min(config.self_signed_cert_validity, YEARS_MAX);
 	BIGNUM *serial = BN_new();
@@ -147,10 +146,9 @@ fill_certificate(X509 *certificate, EVP_PKEY *key, const char *urls)
 		   X509_time_adj_ex(X509_getm_notBefore(certificate), 0, 0, &now) != NULL &&
 		   X509_time_adj_ex(X509_getm_notAfter(certificate), (int) (365 * years), 0, &now) !=
 			   NULL &&
-		   X509_NAME_add_entry_by_txt(name, "O", MBSTRING_ASC, (const uint8_t *) "etcd", -1, -1,
-									  0) == 1 &&
-		   X509_set_issuer_name(certificate, name) == 1 && X509_set_pubkey(certificate, key) == 1 &&
-		   add_names(certificate, urls) && X509_sign(certificate, key, EVP_sha256()) > 0;
+		   certificate_set_organization(certificate, MBSTRING_ASC, "etcd") &&
+		   X509_set_pubkey(certificate, key) == 1 && add_names(certificate, urls) &&
+		   X509_sign(certificate, key, EVP_sha256()) > 0;
 }
 
 /* Writes a file that only its owner can read.  If the file exists, its content is replaced. */

@@ -17,7 +17,13 @@
 static bool
 is_in_date(const X509 *certificate, time_t now)
 {
-	return X509_cmp_time(X509_get0_notBefore(certificate), &now) < 0 &&
+	const ASN1_TIME *start = X509_get0_notBefore(certificate);
+	/* Verifiers accept only the formats of RFC 5280, whereas the comparison also parses others. */
+	const char *format =
+		ASN1_STRING_type(start) == V_ASN1_UTCTIME ? "YYMMDDHHMMSSZ" : "YYYYMMDDHHMMSSZ";
+	int order = ASN1_TIME_cmp_time_t(start, now); /* -2: malformed */
+
+	return (size_t) ASN1_STRING_length(start) == strlen(format) && (order == -1 || order == 0) &&
 		   certificate_expires(certificate) > now;
 }
 

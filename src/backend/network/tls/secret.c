@@ -43,16 +43,12 @@ derive_key(const uint8_t *secret, size_t length)
 static bool
 certify_key(X509 *certificate, EVP_PKEY *key)
 {
-	X509_NAME *name = X509_get_subject_name(certificate);
-
 	return X509_set_version(certificate, X509_VERSION_3) == 1 &&
 		   ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) == 1 &&
 		   ASN1_TIME_set_string(X509_getm_notBefore(certificate), "700101000000Z") == 1 &&
 		   ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") == 1 &&
-		   X509_NAME_add_entry_by_txt(name, "O", V_ASN1_UTF8STRING,
-									  (const uint8_t *) "rusd peer secret", -1, -1, 0) == 1 &&
-		   X509_set_issuer_name(certificate, name) == 1 && X509_set_pubkey(certificate, key) == 1 &&
-		   X509_sign(certificate, key, NULL) > 0;
+		   certificate_set_organization(certificate, V_ASN1_UTF8STRING, "rusd peer secret") &&
+		   X509_set_pubkey(certificate, key) == 1 && X509_sign(certificate, key, NULL) > 0;
 }
 
 /* Returns why the secret is unusable, or NULL. */

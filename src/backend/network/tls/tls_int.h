@@ -182,6 +182,9 @@ extern TlsExpiry tls_expiry(const X509 *leaf, const STACK_OF(X509) * others);
  * expires.
  */
 extern int64_t certificate_expires(const X509 *certificate);
+/* Sets the subject and the issuer of a self-signed certificate. */
+extern bool certificate_set_organization(X509 *certificate, int string_type,
+										 const char *organization);
 /*
  * Returns the earliest time at which a certificate of the chain expires, in seconds since 1970.
  * Returns INT64_MAX if none of them ever expires.

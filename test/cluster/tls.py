@@ -39,7 +39,7 @@ class Files:
         self.directory = directory
         os.mkdir(os.path.join(self.directory, "other"))
         self.authority = Authority(self.directory, "authority")
-        self.stranger = Authority(os.path.join(self.directory, "other"), "stranger")
+        self.stranger = Authority(os.path.join(self.directory, "other"), "other-authority")
         self.server = self.authority.issue("server", ip="127.0.0.1", dns="localhost")
         self.client = self.authority.issue("client", dns="client.example")
         self.revoked = self.authority.issue("revoked", dns="client.example")

@@ -77,6 +77,9 @@ static const CertSpec specs[] = {
 	{"twin-sha1", "renewed", .issuer = "new", .extensions = NO_ID, .digest = "SHA1"},
 	{"twin-server", "renewed", .issuer = "new", .extensions = "extendedKeyUsage=serverAuth\n"},
 	{"twin-of-ca", "ca", .issuer = "ca", .extensions = NO_ID},
+	{"twin-ids", "ca", .issuer = "ca", .extensions = LEAF IDS},
+	{"rollover", "ca", .issuer = "ca", .extensions = CA},
+	{"by-rollover", .issuer = "rollover", .extensions = LEAF IDS},
 	{"twin-of-leaf", "self", .issuer = "self", .extensions = NO_ID},
 	{"constrained", .extensions = SIGNS "nameConstraints=permitted;DNS:a\n"},
 	{"twin-outside", "constrained", .issuer = "constrained",
@@ -139,6 +142,16 @@ static const Case authorities[] = {
 	{"renewed: the old CA is presented", "of-old", "old", "new",
 	 X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN},
 	{"same subject", "twin", "", "old new", X509_V_OK},
+	{"same subject, with key IDs", "twin-ids", "", "ca", X509_V_OK},
+/* OpenSSL 4.0.1 ignores key IDs when it decides what is self-signed.  4.0.4 has the fix. */
+#if !OPENSSL_VERSION_PREREQ(4, 0) || OPENSSL_VERSION_NUMBER >= 0x40000040
+	{"same subject, with key IDs, CA not trusted", "twin-ids", "", "stranger", UNKNOWN},
+	{"same subject, intermediate", "by-rollover", "rollover", "ca", X509_V_OK},
+#elif OPENSSL_VERSION_PATCH == 1
+	{"same subject, with key IDs, CA not trusted", "twin-ids", "", "stranger", SELF_SIGNED},
+	{"same subject, intermediate", "by-rollover", "rollover", "ca",
+	 X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN},
+#endif
 	{"same subject, CA presented", "twin", "twin new", "new", X509_V_OK},
 	{"same subject, CA not trusted", "twin", "new", "old", SELF_SIGNED},
 	{"same subject, forged", "twin-forged", "", "old new", SELF_SIGNED},

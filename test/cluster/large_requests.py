@@ -15,6 +15,7 @@ import tempfile
 
 import pytest
 
+from frames import DATA, Frames, frame
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, children_of, error_of, free_ports, title_of, wait_until
 
 pytestmark = pytest.mark.slow
@@ -37,6 +38,21 @@ def test_all_are_taken(program: str) -> None:
         check(client.range(b"key0", b"key:", count_only=True).count == 10, "they are there")
         check(node.metrics()["rusd_memory_refused_total"] == 0, "no memory was refused on the way")
         client.close()
+
+
+def test_watch_outlives_oversized_puts(node: Node, client: Client) -> None:
+    """Each put is refused at its first frame.  The later frames stand for those in flight, and are short enough for the initial window."""
+    with Frames(node.client) as raw:
+        raw.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        watch = raw.open("Watch/Watch", client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"key")))
+        raw.read(lambda: raw.messages[watch], "the watch is created")
+        for _ in range(600):
+            put = raw.open("KV/Put", client.message("PutRequest", key=b"key"), unsent=10 * BYTES)
+            raw.read(lambda put=put: put in raw.ends, "the put is refused")
+            raw.socket.sendall(frame(DATA, 0, put, b"x") * 50)
+        raw.open("KV/Put", client.message("PutRequest", key=b"key", value=b"small"), more=False)
+        raw.read(lambda: b"small" in raw.messages[watch][-1], "the watch gets the event")
+        assert not raw.gone
 
 
 @pytest.mark.smoke

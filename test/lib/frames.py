@@ -53,14 +53,15 @@ class Frames:
     def __exit__(self, *_: Any) -> None:
         self.socket.close()
 
-    def open(self, method: str, message: Any, more: bool = True, timeout: bytes = b"") -> int:
-        """Opens a stream of requests, sends the first one, and returns the stream's number.  more: it is not the only one."""
+    def open(self, method: str, message: Any, more: bool = True, timeout: bytes = b"", unsent: int = 0) -> int:
+        """Opens a stream of requests, sends the first one, and returns the stream's number.  more: it is not the only one.  unsent: how many
+        further bytes its prefix announces."""
         stream, self.next = self.next, self.next + 2
         body, path = message.SerializeToString(), "/%s%s" % ("" if "." in method else "etcdserverpb.", method)
         fields = ((b":method", b"POST"), (b":scheme", b"http"), (b":path", path.encode()), (b":authority", b"test"),
                   (b"content-type", b"application/grpc"), (b"te", b"trailers"), *[(b"grpc-timeout", timeout)] * bool(timeout))
         self.socket.sendall(frame(HEADERS, END_HEADERS, stream, b"".join(field(*one) for one in fields)) +
-                            frame(DATA, 0 if more else END_STREAM, stream, struct.pack(">BI", 0, len(body)) + body))
+                            frame(DATA, 0 if more else END_STREAM, stream, struct.pack(">BI", 0, len(body) + unsent) + body))
         return stream
 
     def take(self, kind: int, flags: int, stream: int, payload: bytes) -> None:

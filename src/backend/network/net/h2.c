@@ -9,6 +9,7 @@
  */
 #include "rusd.h"
 
+#include "h2_glitch.h"
 #include "net_int.h"
 
 /*
@@ -17,6 +18,8 @@
  */
 #define RESET_BURST 5000
 #define RESET_RATE 1000
+/* Resets of older streams are free, because the limits on open streams already bound their rate. */
+#define RESET_RAPID_NS NS_PER_SECOND
 /*
  * How many SETTINGS frames a client may send in one burst, and after that in each second.  There is
  * a limit because nghttp2 may have to visit all streams for each of these frames.
@@ -91,6 +94,32 @@ close_connection(NetSession *session, uint32_t error_code, const char *reason)
 		session->h2.closed = true;
 }
 
+/* Queues a GOAWAY that lets the open streams finish. */
+static void
+refuse_new_streams(H2 *h2, uint32_t error_code)
+{
+	h2->goaway_final = true;
+	(void) nghttp2_submit_goaway(h2->ng, NGHTTP2_FLAG_NONE,
+								 nghttp2_session_get_last_proc_stream_id(h2->ng), error_code, NULL,
+								 0);
+}
+
+/* Limits the resets that abandon a new call before its response, with a token bucket. */
+static void
+on_reset(NetSession *session, const NetStream *stream)
+{
+	const uint64_t token_ns = NS_PER_SECOND / RESET_RATE;
+	H2 *h2 = &session->h2;
+
+	if (stream == NULL || stream->has_sent_data ||
+		session->now_ns >= stream->opened_ns + RESET_RAPID_NS)
+		return;
+	h2->resets_refilled_ns = Max(h2->resets_refilled_ns, session->now_ns) + token_ns;
+	if (h2->resets_refilled_ns - session->now_ns > RESET_BURST * token_ns && !h2->goaway_final &&
+		!h2->closing)
+		refuse_new_streams(h2, NGHTTP2_INTERNAL_ERROR);
+}
+
 static int
 on_ping(NetSession *session, const nghttp2_ping *ping)
 {
@@ -105,12 +134,7 @@ on_ping(NetSession *session, const nghttp2_ping *ping)
 		 */
 		if (session->draining && !h2->goaway_final &&
 			memcmp(ping->opaque_data, h2_drain_ping, sizeof(h2_drain_ping)) == 0)
-		{
-			h2->goaway_final = true;
-			(void) nghttp2_submit_goaway(h2->ng, NGHTTP2_FLAG_NONE,
-										 nghttp2_session_get_last_proc_stream_id(h2->ng),
-										 NGHTTP2_NO_ERROR, NULL, 0);
-		}
+			refuse_new_streams(h2, NGHTTP2_NO_ERROR);
 		return 0;
 	}
 	if (h2->closing)
@@ -175,6 +199,9 @@ h2_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 				grpc_remote_end(stream);
 			else if (frame->hd.type == NGHTTP2_DATA)
 				window_refill(stream);
+			return 0;
+		case NGHTTP2_RST_STREAM:
+			on_reset(session, find_stream(session, frame->hd.stream_id));
 			return 0;
 		case NGHTTP2_PING:
 			return on_ping(session, &frame->ping);
@@ -243,7 +270,9 @@ make_option(void)
 	nghttp2_option_set_no_http_messaging(option, 1);
 	/* Saves memory: otherwise nghttp2 keeps streams that have ended. */
 	nghttp2_option_set_no_closed_streams(option, 1);
-	nghttp2_option_set_stream_reset_rate_limit(option, RESET_BURST, RESET_RATE);
+	/* on_reset() replaces this limiter, which also counts refused calls and long-lived watches. */
+	nghttp2_option_set_stream_reset_rate_limit(option, UINT64_MAX, UINT64_MAX);
+	h2_disable_glitch_limit(option);
 	/* h2_blocks.c joins the frames of a header block and limits them. */
 	nghttp2_option_set_max_continuations(option, SIZE_MAX);
 	return option;

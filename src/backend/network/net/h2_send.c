@@ -262,6 +262,7 @@ h2_data_send_data(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head
 
 	memcpy(target, header, FRAME_HEADER_BYTES);
 	h2->out_used += FRAME_HEADER_BYTES + length;
+	stream->has_sent_data = true;
 	if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) && !stream->is_http)
 	{
 		target[4] &= (uint8_t) ~NGHTTP2_FLAG_END_STREAM;

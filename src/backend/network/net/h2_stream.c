@@ -119,6 +119,7 @@ stream_create(NetSession *session, int32_t id)
 	stream->call.deadline_ns = UINT64_MAX;
 	stream->session = session;
 	stream->id = id;
+	stream->opened_ns = session->now_ns;
 	list_append(&h2->open, &stream->open);
 	h2->open_count++;
 	return stream;

@@ -19,6 +19,7 @@
 #include <nghttp2/nghttp2.h>
 #include <stdarg.h>
 
+#include "h2_glitch.h"
 #include "network/net/grpc_frame.h"
 #include "network/net/link.h"
 
@@ -630,17 +631,21 @@ create(const NetLinkHandlers *handlers, uint32_t message_max, bool dials, NetLin
 		{NGHTTP2_SETTINGS_MAX_FRAME_SIZE, FRAME_MAX},
 		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, (uint32_t) WINDOW},
 		{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
+	nghttp2_option *option = NULL;
 	int made = NGHTTP2_ERR_NOMEM;
 
-	if (link != NULL && (link->output = malloc(OUTPUT_BYTES)) != NULL && callbacks != NULL)
+	if (link != NULL && (link->output = malloc(OUTPUT_BYTES)) != NULL && callbacks != NULL &&
+		nghttp2_option_new(&option) == 0)
 	{
 		link->handlers = *handlers;
 		link->message_max = message_max;
 		link->dials = dials;
 		link->own = (LinkCall){.link = link, .grpc_code = -1};
-		made = dials ? nghttp2_session_client_new(&link->ng, callbacks, link)
-					 : nghttp2_session_server_new(&link->ng, callbacks, link);
+		h2_disable_glitch_limit(option);
+		made = dials ? nghttp2_session_client_new2(&link->ng, callbacks, link, option)
+					 : nghttp2_session_server_new2(&link->ng, callbacks, link, option);
 	}
+	nghttp2_option_del(option);
 	nghttp2_session_callbacks_del(callbacks);
 	if (made == 0)
 		made = nghttp2_submit_settings(link->ng, NGHTTP2_FLAG_NONE, settings, dials ? 3 : 2);

@@ -225,6 +225,7 @@ typedef struct NetStream
 	bool streaming;
 	bool last_message; /* the current message is the last one */
 	bool deferred;
+	bool has_sent_data;
 
 	/* The state of the stream. */
 	bool answered;      /* an answer has begun, or this server has reset the stream */
@@ -234,6 +235,7 @@ typedef struct NetStream
 	bool is_out;        /* the handler has got NET_CALL or NET_HTTP, so it must also get the end */
 	uint8_t events;     /* the bits EVENT(kind) of the events that the handler must still get */
 	int32_t id;
+	uint64_t opened_ns;
 	NetSession *session;
 	NetSource *source;  /* gives the answer, or NULL if `reply` has it */
 	Requests *requests; /* &requests_room for a stream of requests, otherwise NULL */
@@ -350,6 +352,7 @@ typedef struct H2
 	 */
 	uint64_t settings_refill_ns;
 	unsigned settings_left;
+	uint64_t resets_refilled_ns; /* when the token bucket of rapid resets is full again */
 
 	uint64_t first_deadline_ns; /* no open call has an earlier deadline */
 	bool heads_due;             /* h2_http_begin_due() has to be called */

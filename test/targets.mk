@@ -114,13 +114,13 @@ simulators:
 	+@$(foreach cc,gcc clang,$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
 .PHONY: check-asan check-tsan check-large-data-long simulators
 
-# ---- the rotation: what CI adds to check and check-smoke, in shards of similar duration ----
-SLOW_SHARDS := 1 2 3
+# ---- the rotation: what CI adds to check and check-rest, in shards of similar duration ----
 ASAN_SHARDS := 1 2 3 4 5 6
-SHARDS := $(SLOW_SHARDS:%=slow-%) $(ASAN_SHARDS:%=asan-%) modes clang fuzz compat
+SHARDS := $(ASAN_SHARDS:%=asan-%) modes clang fuzz compat libraries corruption mutations
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 
-$(foreach k,$(SLOW_SHARDS),$(call suite, shard-slow-$(k), world-programs, --tiers=slow --shard=$(k)/$(words $(SLOW_SHARDS))))
+$(call suite, shard-corruption,  all,               --tiers=long test/cluster/corruption.py)
+$(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutations.py test/operator/sensitivity.py)
 $(ASAN_SHARDS:%=shard-asan-%): shard-asan-%:
 	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(MAKE) --no-print-directory check-asan
 # $(call in_turn,ARGUMENTS OF MAKE ...) goes on after a failure.
@@ -131,11 +131,12 @@ shard-clang:
 	+@$(call in_turn,'CC=clang check-unit' 'CC=clang check-regress' check-sim-compilers)
 shard-fuzz: check-fuzz
 shard-compat: check-compat
+shard-libraries: check-libraries
 
 check-shard:
 	+@$(call in_turn,$(SHARD:%=shard-%))
 check-shards:
 	+@$(call in_turn,$(SHARDS:%=shard-%))
 check-ci:
-	+@$(call in_turn,check-smoke check-shard)
+	+@$(call in_turn,check-rest check-shard)
 .PHONY: $(SHARDS:%=shard-%) check-shard check-shards check-ci

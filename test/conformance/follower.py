@@ -192,9 +192,10 @@ def changes_members(scenario: dict[str, Any]) -> bool:
 
 
 def conversations():
-    """The slow tier has another fifth than the quick tier of replay.py."""
+    """A fifth of them also run with sanitizers."""
     for number, scenario in enumerate(vectors.listed("node.list", "cluster.list")):
-        marks = ["smoke" if scenario["name"] == SMOKE else "slow" if number % 5 == 2 else "long"] + ["busy"] * ("timed" in scenario)
+        marks = ["smoke" if scenario["name"] == SMOKE else "slow"] + ["busy"] * ("timed" in scenario)
+        marks += ["plain"] * (number % 5 != 2 and scenario["name"] != SMOKE)
         yield pytest.param(scenario, id=scenario["name"], marks=[getattr(pytest.mark, name) for name in marks])
 
 

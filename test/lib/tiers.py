@@ -13,8 +13,10 @@ import pytest
 from node import wait_until
 
 TIERS = ("quick", "smoke", "slow", "long", "manual")
-SLOTS_PER_CORE = 5              # a test of servers waits for four fifths of its time
-SLOTS = SLOTS_PER_CORE * min(len(os.sched_getaffinity(0)), 8)       # each slot needs a worker process
+CORES = min(len(os.sched_getaffinity(0)), 8)        # each slot needs a worker process
+SLOTS_PER_CORE = 7              # a slow test mostly waits for its servers' timers
+WORKERS_PER_CORE = 5            # in other runs, whose tests compute for a fifth of their time
+SLOTS = SLOTS_PER_CORE * CORES
 LONG_TIMEOUT = 4 * 3600
 
 
@@ -92,7 +94,9 @@ def pytest_runtest_setup(item):
 @pytest.hookimpl(tryfirst=True)
 def pytest_xdist_auto_num_workers(config):
     """One test that is named runs in this process, so that -s and --pdb work."""
-    return 0 if len(config.args) == 1 and "::" in config.args[0] else SLOTS
+    if len(config.args) == 1 and "::" in config.args[0]:
+        return 0
+    return SLOTS if config.option.tiers == "smoke,slow" else WORKERS_PER_CORE * CORES
 
 
 def lock(name):
@@ -127,6 +131,6 @@ def slots(count):
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item):
-    # Sanitizers double the CPU time of servers.
-    with slots(SLOTS_PER_CORE if item.get_closest_marker("busy") else 1 + is_sanitized(item.config)):
+    # Sanitizers more than double the CPU time of servers.
+    with slots(SLOTS_PER_CORE if item.get_closest_marker("busy") else 1 + 2 * is_sanitized(item.config)):
         yield

@@ -24,7 +24,7 @@ from node import Failure, change_members, check, defined, error_of, kill_togethe
 pytestmark = [pytest.mark.quick, pytest.mark.busy]
 
 ARCHIVES = sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))
-SALVAGE_STEP = int(os.environ.get("SALVAGE_STEP") or 11)        # the archives in between are in the long tier
+SALVAGE_STEP = int(os.environ.get("SALVAGE_STEP") or 11)        # the archives in between are in the slow tier
 NEW_LAYOUT = 6                  # the level that has brought it
 root_tokens: dict[object, Any] = {}     # by server process
 
@@ -179,7 +179,7 @@ def test_opens(program: str, archive: str, directory: str) -> None:
                 member.remove()
 
 
-@pytest.mark.parametrize("archive", [pytest.param(archive, marks=[pytest.mark.long, pytest.mark.plain] if number % SALVAGE_STEP else [])
+@pytest.mark.parametrize("archive", [pytest.param(archive, marks=[pytest.mark.slow, pytest.mark.plain] if number % SALVAGE_STEP else [])
                                      for number, archive in enumerate(ARCHIVES)], ids=name_of)
 def test_salvages(ctl: str, archive: str) -> None:
     """Each member is intact, and a salvage of all of them has the hash that the server's own recovery gives."""

@@ -11,6 +11,7 @@
 #include "rusd.h"
 
 #include "../../src/backend/replication/peer/peer_int.h"
+#include "base/ipc/repairs.h"
 #include "sim.h"
 
 /* The index of the entry that gave the applied state its identity, or 0. */
@@ -85,9 +86,12 @@ shake_hands(Member *from, Member *to, SimHello *link)
 	if (code == PEER_CODE_BOOTSTRAPPED)
 	{
 		sim_tell(world, to, SIM_EMPTY_REFUSED, from->id, 0);
-		/* A joining member compares no histories, and may take a restored member for an empty one. */
-		if ((own.is_member || from->history == to->history) && !from->volume.is_behind &&
-			history_is_intact(world))
+		/*
+		 * A joining member compares no histories, and may take a restored member for an empty one.  So
+		 * may any member if the restored one has lost its store, which held its origin.
+		 */
+		if (((own.is_member && !shm_store_is_missing(from->shm)) || from->history == to->history) &&
+			!from->volume.is_behind && history_is_intact(world))
 			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
 						  to->number + 1);
 		from->must_exit = true;

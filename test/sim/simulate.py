@@ -3,6 +3,7 @@
 test/sim/simulate.py
 """
 import os
+import random
 import re
 import subprocess
 
@@ -46,6 +47,17 @@ def test_auto(simulate, seeds):
 @pytest.mark.parametrize("seeds", seed_ranges(200, quick=150, slow=500, long=20000))
 def test_liveness(simulate, seeds):
     simulate(seeds, "--liveness")
+
+
+@pytest.mark.parametrize("seeds", seed_ranges(20, slow=400, long=10000))
+def test_drawn_options(simulate, seeds):
+    """The options follow from the first seed, so that a failure repeats."""
+    chooser = random.Random(seeds[0])
+    mode, sizes = chooser.choice([([], range(1, 8)), (["--disasters"], range(1, 6)), (["--repairs"], (2, 3, 5)), (["--liveness"], range(2, 6))])
+    omitted = chooser.sample(["changes", "log-removal", "kill", "power", "partition", "disk-stall"], chooser.randrange(3))
+    options = [*mode, "--members", chooser.choice(sizes), *("--without=" + name for name in omitted)]
+    print(*options)
+    simulate(seeds, *options)
 
 
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))

@@ -338,24 +338,35 @@ chaos_finish(World *world, uint32_t number)
 	}
 }
 
-/*
- * Do all that are left know the newest configuration?  One that does not may need the word of a member that was removed: who
- * takes two members to one, and the one that stays loses its power before its disk knows, must not destroy the other yet.
- */
-static bool
-removal_is_known(const World *world)
-{
-	uint64_t index = world->history->check.entries[world->history->check.count - 1].configuration;
+/* ---- after a membership change ---- */
 
+void
+chaos_note_change(World *world, const ClientOp *op)
+{
+	bool is_last_voter = model_count_members(world->history, MODEL_VOTER) == 1;
+	bool removes = op->change == MEMBER_REMOVE;
+
+	if (!world->options.disasters && !chaos_is_left_out(world, CHAOS_BLACKOUT) &&
+		sim_percent(&world->schedule, !removes        ? 5
+									  : is_last_voter ? 80
+													  : 25))
+		world_add_event(world, world->now, EVENT_CHANGE_CRASH,
+						(uint32_t) (op->number - SIM_FIRST_ID), removes);
+}
+
+void
+chaos_crash_after_change(World *world, Member *removed)
+{
+	if (world->healed)
+		return;
+	sim_tell(world, NULL, SIM_CHANGE_CRASH, 0, 0);
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
-		const Member *member = &world->members[i];
-
-		if (world->history->model.members[i] != MODEL_REMOVED && member->state != MEMBER_ABSENT &&
-			(member->state != MEMBER_UP || member->control.configuration_index < index))
-			return false;
+		if (world->members[i].state == MEMBER_UP)
+			member_end(&world->members[i], END_POWER_CUT);
 	}
-	return true;
+	if (removed != NULL && removed->state != MEMBER_ABSENT)
+		removed->state = MEMBER_GONE;
 }
 
 /* Clocks that are a little wrong, and what has begun to stop, stay as they are. */
@@ -369,7 +380,7 @@ chaos_heal(World *world)
 
 		/* Who was removed may go on to disturb, or not. */
 		if (!world->options.disasters && world->history->model.members[i] == MODEL_REMOVED &&
-			sim_percent(&world->schedule, 50) && removal_is_known(world))
+			sim_percent(&world->schedule, 50))
 		{
 			if (member->state == MEMBER_UP)
 				member_end(member, END_KILLED);

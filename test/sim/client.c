@@ -188,6 +188,8 @@ take_reply(Client *client, Member *member, const Reply *reply)
 		check_committed(client, member, op, reply, index);
 		if (world->options.is_auto && op->kind == OP_IS_MEMBER && reply->status == RUSD_OK)
 			scale_take_reply(member, op);
+		if (op->kind == OP_IS_MEMBER && reply->status == RUSD_OK)
+			chaos_note_change(world, op);
 		if (!op->given_up)
 			sim_tell(world, member, SIM_ANSWER, client->number, (uint64_t) reply->revision);
 		if (reply->status == RUSD_OK)

@@ -905,6 +905,9 @@ extern void chaos_plan(World *world);
 extern void chaos_begin(World *world, uint32_t fault);
 extern void chaos_finish(World *world, uint32_t fault);
 extern void chaos_stall_disk(Member *member, uint64_t until);
+/* A membership change was acknowledged.  All members may crash now, and a removed one for good. */
+extern void chaos_note_change(World *world, const ClientOp *op);
+extern void chaos_crash_after_change(World *world, Member *removed);
 /* All that is wrong with disks, clocks and network is put right; members that are down start. */
 extern void chaos_heal(World *world);
 
@@ -921,6 +924,7 @@ typedef enum WorldEventKind
 	EVENT_HOSTS,
 	EVENT_PROBE,
 	EVENT_RESIZE,
+	EVENT_CHANGE_CRASH,
 	EVENT_HEAL,
 	EVENT_CHECK /* is there progress? */
 } WorldEventKind;

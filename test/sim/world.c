@@ -251,6 +251,10 @@ handle(World *world, const WorldEvent *event)
 		case EVENT_RESIZE:
 			scale_resize(world, event->argument);
 			break;
+		case EVENT_CHANGE_CRASH:
+			chaos_crash_after_change(world,
+									 event->argument ? &world->members[event->member] : NULL);
+			break;
 		case EVENT_HEAL:
 			sim_tell(world, NULL, SIM_HEALED, 0, 0);
 			world->heal_at = world->now;

@@ -177,8 +177,9 @@ take_ticks(Consensus *c)
 	health_look(c);
 	core_tick(c, c->health.is_corrupt || (c->health.ills & ~(uint32_t) ILL_FLUSH) != 0);
 	if (transfer_to == 0 && c->raft.transfer_to != 0)
-		handover_tell(&c->raft,
-					  c->health.is_corrupt ? "it has found corruption" : "leader is stalled");
+		handover_tell(&c->raft, raft_must_leave_commit(&c->raft) ? "it is being removed"
+								: c->health.is_corrupt           ? "it has found corruption"
+																 : "leader is stalled");
 	c->inbox.told_nonsense = false;
 	blackhole_tick(c);
 	stalls_tick(c);
@@ -353,7 +354,7 @@ consensus_step(Consensus *c, uint64_t *sleep_ns)
 	 * left for them, the next turn begins at once.
 	 */
 	if (tell_wakes(c) || intake_can_go_on(c) || lessor_can_go_on(c) ||
-		(c->own_first && !append_is_full(c)))
+		((c->own_first || c->core.record_count > 0) && !append_is_full(c)))
 		*sleep_ns = 0;
 	/*
 	 * While this leader's log is full, its own clients and the other members take turns: the

@@ -329,7 +329,8 @@ wanted_flush(const Consensus *c)
 
 	if (raft->flushed >= raft->appended)
 		return 0;
-	if (raft->role == ROLE_CANDIDATE && raft->hard_state_end > raft->flushed)
+	if ((raft->role == ROLE_CANDIDATE || raft->withholds_commit) &&
+		raft->hard_state_end > raft->flushed)
 		return Min(raft->hard_state_end, raft->appended);
 	if (handover_is_leaving(c) || !c->tell.is_ready || c->repair.phase == REPAIR_CATCHING_UP)
 		return raft->appended;

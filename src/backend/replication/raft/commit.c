@@ -85,7 +85,7 @@ raft_advance_position(Raft *raft, RaftUpdate *update)
 		else if (raft->role == ROLE_LEADER && raft->floor != 0)
 			position = Max(position, Min(raft->flushed, raft->ceiling));
 	}
-	if (position <= raft->commit_position)
+	if (position <= raft->commit_position || unlikely(raft->withholds_commit))
 		return;
 	Check(position <= raft->appended);
 	raft->commit_position = position;
@@ -143,6 +143,7 @@ raft_use_committed_changes(Raft *raft, RaftUpdate *update)
 void
 raft_advance_commit(Raft *raft, uint64_t index, RaftUpdate *update)
 {
+	const RaftChange *shrink = raft_pending_shrink(raft);
 	uint64_t term = 0;
 
 	if (index <= raft->commit_index)
@@ -155,6 +156,13 @@ raft_advance_commit(Raft *raft, uint64_t index, RaftUpdate *update)
 	raft->hard_state.commit_index = index;
 	raft->hard_state.commit_term = term;
 	update->committed = true;
+	/* [raft-29] If a restart forgot this commit, the removed member's vote would be needed. */
+	if (shrink != NULL && shrink->index <= index && raft->role == ROLE_LEADER &&
+		!FAULT(shrink_not_recorded))
+	{
+		raft->withholds_commit = true;
+		raft_give_hard_state(raft, update);
+	}
 	raft_advance_position(raft, update);
 	/* The next count must already use the new members. */
 	raft_use_committed_changes(raft, update);
@@ -177,10 +185,12 @@ set_ceiling(Raft *raft, RaftUpdate *update)
 	/*
 	 * walwriter may publish entries as committed up to the ceiling.  The entries after a change of
 	 * members need a majority of the new members, and the new members are not counted yet.  So the
-	 * ceiling must not be above the change.
+	 * ceiling must not be above the change, nor reach one whose commit is withheld [raft-29].
 	 */
+	if (unlikely(raft->withholds_commit))
+		return;
 	if (raft->change_count > 0)
-		index = Min(index, raft->changes[0].index);
+		index = Min(index, raft->changes[0].index - (raft_pending_shrink(raft) != NULL));
 	if (index == raft->appended_index)
 		ceiling = raft->appended;
 	else if (index >= raft->term_first_index)
@@ -206,6 +216,8 @@ raft_count_commit(Raft *raft, RaftUpdate *update)
 	set_ceiling(raft, update);
 	own = FAULT(own_disk_not_waited_for) ? raft->appended_index : raft_last_durable(raft);
 	index = majority(raft, match_of, own);
+	if (unlikely(raft_must_leave_commit(raft)))
+		index = Min(index, raft->changes[0].index - 1);
 	if (index > raft->commit_index &&
 		(index >= raft->term_first_index || FAULT(commit_of_an_older_term)))
 		raft_advance_commit(raft, index, update);

@@ -217,6 +217,17 @@ others_have_better_disks(const Raft *raft, bool is_wal_full)
 	return is_proven && others_can_elect(raft, faster);
 }
 
+/* [raft-29] Nothing can commit until the other voter leads, so its health does not matter. */
+static void
+hand_to_last_voter(Raft *raft, RaftUpdate *update)
+{
+	raft->transfer_is_free = false;
+	raft->transfer_ticks = 0;
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		if (is_other_voter(raft, i))
+			hand_to(raft, &raft->progress[i], update);
+}
+
 void
 raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 {
@@ -225,7 +236,9 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 	transfer_tick(raft, update);
 	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
 		return;
-	if (raft->is_ill || (is_stalled && others_have_better_disks(raft, tick->is_wal_full)))
+	if (raft_must_leave_commit(raft))
+		hand_to_last_voter(raft, update);
+	else if (raft->is_ill || (is_stalled && others_have_better_disks(raft, tick->is_wal_full)))
 		(void) raft_transfer(raft, 0, update);
 	else if (is_stalled && FAULT(resigns_without_successor))
 		raft_become_follower(raft, raft->hard_state.term, 0, update);

@@ -134,6 +134,27 @@ raft_is_leaving(const Raft *raft)
 	return false;
 }
 
+const RaftChange *
+raft_pending_shrink(const Raft *raft)
+{
+	const RaftChange *change = &raft->changes[0];
+	uint32_t place;
+
+	if (likely(raft->change_count == 0) || raft->voters_count != 2 || change->kind != CHANGE_REMOVE)
+		return NULL;
+	place = raft_configuration_find(&raft->configuration, change->member_id);
+	return place < raft->configuration.member_count && raft_is_voter(raft, place) ? change : NULL;
+}
+
+bool
+raft_must_leave_commit(const Raft *raft)
+{
+	const RaftChange *shrink = raft_pending_shrink(raft);
+
+	return shrink != NULL && shrink->member_id == raft->member_id &&
+		   !FAULT(shrink_by_leaving_leader);
+}
+
 void
 raft_note_change(Raft *raft, const RaftChange *change)
 {

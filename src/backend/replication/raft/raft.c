@@ -369,10 +369,12 @@ raft_propose_change(Raft *raft, const RaftChange *change, RaftUpdate *update)
 		return RUSD_UNHEALTHY;
 	/*
 	 * A leader that is to be removed hands over first, and the next leader removes it.  So the
-	 * others need no election.  And if only one member is left, it commits the removal itself: it
-	 * need not be told by a member that is about to end.  If nobody takes over, this leader removes
-	 * itself.
+	 * others need no election.  If nobody takes over, this leader removes itself, unless it is one of
+	 * two voters [raft-29].
 	 */
+	if (change->kind == CHANGE_REMOVE && change->member_id == raft->member_id &&
+		raft->voters_count == 2 && !FAULT(shrink_by_leaving_leader))
+		return raft_transfer(raft, 0, update) == RUSD_OK ? RUSD_AGAIN : RUSD_UNHEALTHY;
 	if (change->kind == CHANGE_REMOVE && change->member_id == raft->member_id &&
 		raft->left_in_term != raft->hard_state.term)
 	{
@@ -457,6 +459,11 @@ step_flushed(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		raft_floor_reach(
 			raft, FAULT(floor_ends_before_flush) ? raft->last_index : raft_last_durable(raft),
 			update);
+	if (unlikely(raft->withholds_commit) && raft->flushed >= raft->hard_state_end)
+	{
+		raft->withholds_commit = false;
+		raft_advance_position(raft, update);
+	}
 	raft_count_own_vote(raft, update);
 	raft_count_commit(raft, update);
 }

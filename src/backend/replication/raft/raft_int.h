@@ -100,6 +100,8 @@ extern void raft_use_configuration(Raft *raft, const RaftConfiguration *configur
 extern bool raft_witness_is_there(const Raft *raft);
 /* Is there an entry in the log that removes this member, and is not committed? */
 extern bool raft_is_leaving(const Raft *raft);
+/* Returns the next uncommitted change if it removes one of two voters, or else NULL. */
+extern const RaftChange *raft_pending_shrink(const Raft *raft);
 /* Notes that an entry of the log will change the members when it is committed. */
 extern void raft_note_change(Raft *raft, const RaftChange *change);
 

@@ -27,6 +27,13 @@
 /* The most messages to one member in a turn. */
 #define BURST 4
 
+/* A leader's messages wait for no flush, unless they would reveal a withheld commit [raft-29]. */
+static uint64_t
+commit_dependency(const Raft *raft)
+{
+	return unlikely(raft->withholds_commit) ? raft->hard_state_end : 0;
+}
+
 static bool
 sizes_are_known(const Raft *raft, uint64_t next)
 {
@@ -131,7 +138,7 @@ begin_append(Raft *raft, const RaftProgress *progress, uint64_t after, RaftUpdat
 	Check(raft_term_at(raft, after, &message->log_term));
 	message->round = raft->round;
 	message->log_end = raft->appended;
-	message->depends_on = 0;
+	message->depends_on = commit_dependency(raft);
 	return message;
 }
 
@@ -191,7 +198,7 @@ offer_snapshot(Raft *raft, RaftProgress *progress, RaftUpdate *update)
 	message = raft_message(raft, update, MESSAGE_SNAPSHOT, progress->id);
 	message->index = raft->applied_index;
 	(void) raft_term_at(raft, message->index, &message->log_term);
-	message->depends_on = 0;
+	message->depends_on = commit_dependency(raft);
 	progress->state = PROGRESS_SNAPSHOT;
 	progress->waits = false;
 	progress->snapshot = raft->applied_index;
@@ -260,7 +267,7 @@ send_round(Raft *raft, bool is_partial, RaftUpdate *update)
 			continue;
 		message = raft_message(raft, update, MESSAGE_HEARTBEAT, progress->id);
 		message->round = raft->round;
-		message->depends_on = 0;
+		message->depends_on = commit_dependency(raft);
 		raft_floor_fill_heartbeat(raft, progress, message);
 		if (message->commit_index > progress->match)
 		{

@@ -97,3 +97,5 @@ RUSD_FAULT(late_entries_resent, "a leader sends entries again that are still in 
 RUSD_FAULT(slow_vote_is_lost, "an election times out while its votes are being flushed")
 RUSD_FAULT(resigns_without_successor, "a leader with a slow disk steps down although no member would do better")
 RUSD_FAULT(cut_off_leader_stays, "a leader stays although only its heartbeats reach a majority")
+RUSD_FAULT(shrink_not_recorded, "the last voter acts on a removal before its WAL records the commit")
+RUSD_FAULT(shrink_by_leaving_leader, "one of two voters commits its own removal")

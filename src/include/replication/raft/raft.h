@@ -556,6 +556,7 @@ typedef struct Raft
 	uint64_t commit_index;
 	uint64_t commit_term;
 	uint64_t commit_position;
+	bool withholds_commit; /* until the newest hard state is durable [raft-29] */
 	uint64_t applied_index;
 	/* Changes in the log that are not committed, in the order of indexes. */
 	RaftChange changes[RAFT_CHANGES_MAX];
@@ -667,6 +668,8 @@ raft_holds_witness(const Raft *raft)
  * previous change must be in use.
  */
 extern bool raft_may_change(const Raft *raft);
+/* Is this member one of two voters, and its removal pending?  Only the other may commit it [raft-29]. */
+extern bool raft_must_leave_commit(const Raft *raft);
 
 /*
  * A learner may become a voter when it has nine tenths of the entries that this leader has

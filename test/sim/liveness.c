@@ -347,6 +347,7 @@ check_progress(World *world)
 {
 	SimLiveness *liveness = &world->liveness;
 	const Member *leader = find_leader(world);
+	bool are_watches_decided = watchers_step(world, leader);
 
 	if (world->now > liveness->written_at + outage_max(world))
 		sim_violation(world, leader, "the core commits", "no large write for %" PRIu64 " ms",
@@ -357,10 +358,12 @@ check_progress(World *world)
 		return;
 	if (liveness->is_stable)
 	{
-		thaw(world);
+		if (are_watches_decided)
+			thaw(world);
 		return;
 	}
 	liveness->is_stable = true;
+	liveness->stable_index = world->history->check.count;
 	liveness->stable_at = world->now + election_time(liveness);
 	liveness->writes = 0;
 	liveness->must_stay = liveness->has_equal_disks && is_in(liveness->core, leader->number) &&

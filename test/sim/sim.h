@@ -466,13 +466,22 @@ extern void network_release(Member *member);
 extern void network_deliver(Member *member, const RaftMessage *message);
 extern void network_arrive(World *world, uint32_t to, uint32_t place);
 
-/* ---- faults that last: liveness.c, stream.c ----------------------------------------------------- */
+/* ---- faults that last: liveness.c, watchers.c, stream.c ------------------------------------------ */
 typedef enum LivenessPhase
 {
 	LIVENESS_WAITING,
 	LIVENESS_FROZEN,
 	LIVENESS_THAWED
 } LivenessPhase;
+
+typedef struct SimWatcher
+{
+	uint64_t check_ns; /* these two as in Rpc */
+	uint32_t misses;
+	uint64_t awaited; /* a committed entry that it has not delivered for silent_ns */
+	uint64_t silent_ns;
+	uint64_t decided; /* it has delivered this entry, or has ended since */
+} SimWatcher;
 
 typedef struct SimLiveness
 {
@@ -498,6 +507,12 @@ typedef struct SimLiveness
 	uint32_t writes;    /* in that period */
 	bool is_stable;     /* that is its second period */
 	bool must_stay;
+	uint64_t stable_index; /* the last committed entry when the second period began */
+	/* For watchers.c: */
+	SimWatcher watchers[SIM_MEMBERS];
+	uint64_t watched_at;
+	uint64_t watched_commit;
+	uint64_t committed_at;
 } SimLiveness;
 
 /* Runs periodically after the chaos.  Returns true while faults last. */
@@ -507,6 +522,9 @@ extern bool liveness_is_frozen(const World *world);
 extern bool liveness_excludes(const World *world, uint64_t member_id);
 /* The write was acknowledged. */
 extern void liveness_note_write(const Member *member, const ClientOp *op);
+
+/* Has each member's watch delivered stable_index, or ended?  `leader` may be NULL. */
+extern bool watchers_step(World *world, const Member *leader);
 
 /* Returns when the message arrives, or 0 if it is lost. */
 extern uint64_t stream_send(const Member *from, const Member *to, const PeerMessage *message);

@@ -520,15 +520,17 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 {
 	uint64_t orders =
 		atomic_load_explicit(&rpc->shm->heads[rpc->slot].end_change_count, memory_order_relaxed);
+	LeaderCheck leader;
 	RpcCall *call;
 
 	rpc->now_ns = now_ns;
 	rpc->turn++;
 	rpc->is_cut_short = false;
 	rpc->keys_left = KEYS_PER_SLICE;
-	if (unlikely(leader_watch_turn(rpc)))
+	leader = leader_watch_turn(rpc);
+	if (unlikely(leader != LEADER_FOLLOWED))
 		for (call = rpc->oldest; call != NULL; call = call->newer)
-			if (call->needs_leader && call->stage == CALL_STREAMS)
+			if (call->stage == CALL_STREAMS && leader_watch_ends(call, leader))
 				end_stream(call, RUSD_NO_LEADER);
 	/*
 	 * If the cluster has begun to follow another one, streams that were opened before must not show

@@ -115,6 +115,17 @@ leader_status(const RpcCall *call, const ControlState *control)
 			   : RUSD_NO_LEADER;
 }
 
+/* The leader renews leases, so a lagging member still serves keep-alive streams. */
+bool
+leader_watch_ends(const RpcCall *call, LeaderCheck check)
+{
+	if (!call->needs_leader || check == LEADER_FOLLOWED)
+		return false;
+	return check == LEADER_LOST ||
+		   (call->method != NULL &&
+			(call->method->number == METHOD_WATCH || call->method->number == METHOD_OBSERVE));
+}
+
 Status
 intercept(RpcCall *call, const ControlState *control)
 {
@@ -126,6 +137,8 @@ intercept(RpcCall *call, const ControlState *control)
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;
 	if (call->bad_version)
 		return RUSD_INVALID_CLIENT_API_VERSION;
+	if (unlikely(control->is_lagging) && leader_watch_ends(call, LEADER_AHEAD))
+		return RUSD_NO_LEADER;
 	if (unlikely(call->needs_leader))
 		status = leader_status(call, control);
 	return status != RUSD_OK ? status : follows_status(call);
@@ -150,14 +163,17 @@ leader_watch_end(const RpcCall *call)
 	call->rpc->leader_watchers -= call->needs_leader;
 }
 
-bool
+LeaderCheck
 leader_watch_turn(Rpc *rpc)
 {
+	const ControlState *control;
+
 	if (likely(rpc->leader_watchers == 0) || rpc->now_ns < rpc->leader_check_ns)
-		return false;
+		return LEADER_FOLLOWED;
+	control = rpc_control(rpc);
 	rpc->leader_check_ns = rpc->now_ns + rpc->election_ns;
-	rpc->leader_misses =
-		intercept_leader_is_known(rpc, rpc_control(rpc)) ? 0 : rpc->leader_misses + 1;
-	return rpc->leader_misses >=
-		   (rpc_control(rpc)->is_electing ? ELECTION_MISSES_MAX : LEADER_MISSES_MAX);
+	rpc->leader_misses = intercept_leader_is_known(rpc, control) ? 0 : rpc->leader_misses + 1;
+	if (rpc->leader_misses >= (control->is_electing ? ELECTION_MISSES_MAX : LEADER_MISSES_MAX))
+		return LEADER_LOST;
+	return control->is_lagging ? LEADER_AHEAD : LEADER_FOLLOWED;
 }

@@ -1023,8 +1023,11 @@ typedef struct Stalls
 	Watch commit;
 	Watch followers[CONFIG_MEMBERS_MAX]; /* indexed like Raft.progress */
 	Watch rejected;
-	bool is_rejected;      /* by the leader's latest heartbeat */
-	uint32_t leader_flags; /* RaftHealth.flags of that heartbeat */
+	Watch pause;             /* like `commit`, whatever the cause */
+	Watch lag;               /* for how long this member has lacked the entry in `progress` */
+	uint64_t leader_applied; /* from the leader's latest heartbeat */
+	bool is_rejected;        /* by the leader's latest heartbeat */
+	uint32_t leader_flags;   /* RaftHealth.flags of that heartbeat */
 	bool any_raised;
 } Stalls;
 
@@ -1036,6 +1039,10 @@ extern void stalls_tick(Consensus *c);
 extern void stalls_publish(Consensus *c);
 /* Returns the value of `reject` for a heartbeat to this member. */
 extern bool stalls_cannot_replicate(const Consensus *c, uint64_t member);
+/* Returns the value of `applied_index` for a heartbeat. */
+extern uint64_t stalls_applied_index(const Consensus *c);
+/* See ControlState.is_lagging. */
+extern bool stalls_is_lagging(const Consensus *c);
 extern void stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat);
 
 /* ==== blackhole.c: paths that carry heartbeats, but no entries or proposals ==== */

@@ -111,7 +111,10 @@ let_go(Consensus *c, const RaftMessage *message)
 	/* A member that lacks space reports that it is ill, because it would be a bad leader. */
 	sending->raft.is_ill |= c->disk_is_full || c->capacity.is_low;
 	if (message->kind == MESSAGE_HEARTBEAT)
+	{
 		sending->raft.reject = stalls_cannot_replicate(c, message->to);
+		sending->raft.applied_index = stalls_applied_index(c);
+	}
 	if (message->kind == MESSAGE_HEARTBEAT || message->kind == MESSAGE_HEARTBEAT_ANSWER)
 		sending->raft.health =
 			(RaftHealth){c->raft.flush_ticks, c->blackhole.flags | c->capacity.flags};

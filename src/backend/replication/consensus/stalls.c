@@ -7,7 +7,8 @@
  * does not.  A follower that is down is no stall, because the other members are still healthy.
  *
  * A follower cannot see what it lacks.  So the leader sets `reject` in the heartbeats to a follower
- * that it cannot replicate to.  Older versions ignore the flag.  Nothing here affects the core.
+ * that it cannot replicate to, and sends its applied index in all.  Older versions ignore both.
+ * Nothing here affects the core.
  *
  * src/backend/replication/consensus/stalls.c
  */
@@ -16,11 +17,16 @@
 #include "base/ipc/area.h"
 #include "base/ipc/slot.h"
 #include "base/ipc/work.h"
+#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
 /* In election timeouts.  By then requests are about to time out, so this is more than load. */
 #define STALL_ELECTIONS 5
+/* A follower lags after this long.  A leader behind a black hole resigns sooner. */
+#define LAG_ELECTIONS 7
+/* If entries wait this long for a commit, no member would serve a watch better. */
+#define PAUSE_ELECTIONS 2
 
 void
 watch_count(Watch *watch, bool has_work, uint64_t index)
@@ -102,6 +108,48 @@ stalls_publish(Consensus *c)
 			  stalls->is_rejected && stalls->rejected.ticks >= 2 * raft->options.election_ticks, 0);
 }
 
+/* ---- lag behind the leader [consensus-31] ---- */
+
+uint64_t
+stalls_applied_index(const Consensus *c)
+{
+	return c->stalls.pause.ticks < PAUSE_ELECTIONS * c->raft.options.election_ticks
+			   ? c->raft.applied_index
+			   : 0;
+}
+
+bool
+stalls_is_lagging(const Consensus *c)
+{
+	const Watch *lag = &c->stalls.lag;
+
+	return c->raft.applied_index < lag->progress && c->raft.role != ROLE_LEADER &&
+		   lag->ticks >= LAG_ELECTIONS * c->raft.options.election_ticks &&
+		   !FAULT(lag_keeps_streams);
+}
+
+/* Times one entry at a time, so that a member that advances too slowly is noticed as well. */
+static void
+measure_lag(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	Stalls *stalls = &c->stalls;
+
+	watch_count(&stalls->pause, raft->commit_index < raft->last_index, raft->commit_index);
+	if (raft->role != ROLE_FOLLOWER || raft->leader_id == 0)
+		stalls->leader_applied = 0;
+	if (raft->applied_index >= stalls->lag.progress)
+		stalls->lag = (Watch){.progress = stalls->leader_applied};
+	else if (stalls->leader_applied > raft->applied_index &&
+			 ++stalls->lag.ticks == LAG_ELECTIONS * raft->options.election_ticks)
+		log_warn("this member cannot keep up with the leader: ending watches that require a leader",
+				 LOG_ID("local-member-id", raft->member_id),
+				 LOG_UNSIGNED("applied-index", raft->applied_index),
+				 LOG_UNSIGNED("leader-applied-index", stalls->leader_applied));
+}
+
+/* ---- ticks and heartbeats ---- */
+
 void
 stalls_tick(Consensus *c)
 {
@@ -125,6 +173,7 @@ stalls_tick(Consensus *c)
 				raft->commit_index);
 	stalls->is_rejected &= raft->role == ROLE_FOLLOWER && raft->leader_id != 0;
 	watch_count(&stalls->rejected, stalls->is_rejected, raft->hard_state.term);
+	measure_lag(c);
 	stalls_publish(c);
 }
 
@@ -147,6 +196,7 @@ stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat)
 	if (heartbeat->from == c->raft.leader_id && heartbeat->term == c->raft.hard_state.term)
 	{
 		c->stalls.is_rejected = heartbeat->reject;
+		c->stalls.leader_applied = heartbeat->applied_index;
 		c->stalls.leader_flags = heartbeat->health.flags;
 	}
 }

@@ -220,14 +220,23 @@ root_auth_delays_serving(const Consensus *c)
 	return c->options.root_password_hash != NULL && !c->root_auth.is_settled;
 }
 
+/*
+ * The witness denies its vote if another member has it.  It has no connection whose loss would show,
+ * so it also stops counting when the candidate times out.
+ */
 static bool
 election_is_in_progress(const Consensus *c)
 {
 	const Raft *raft = &c->raft;
+	bool is_lost = raft->witness.denied_term == raft->hard_state.term;
+	bool has_timed_out = raft->hard_state.vote == raft->member_id && raft->role != ROLE_CANDIDATE;
 
-	return raft->leader_id == 0 && raft->hard_state.vote != 0 &&
+	if (FAULT(lost_election_goes_on))
+		is_lost = has_timed_out = false;
+	return raft->leader_id == 0 && raft->hard_state.vote != 0 && !is_lost &&
 		   raft->hard_state.term > term_untagged(raft->last_term) &&
-		   core_connected_voters(c, 0) + raft->witness.votes > raft->voters_count / 2;
+		   core_connected_voters(c, 0) + (raft->witness.votes && !has_timed_out) >
+			   raft->voters_count / 2;
 }
 
 bool
@@ -244,6 +253,7 @@ tell_control(Consensus *c)
 							.term = raft->hard_state.term,
 							.leader_id = raft->leader_id,
 							.is_electing = election_is_in_progress(c),
+							.is_lagging = stalls_is_lagging(c),
 							.commit_index = raft->commit_index,
 							.last_index = raft->last_index,
 							.last_term = raft->last_term,

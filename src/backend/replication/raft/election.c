@@ -358,6 +358,8 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE_ANSWER;
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
 
+	if (message->reject && message->from == raft->witness.id)
+		raft->witness.denied_term = raft->hard_state.term;
 	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0 &&
 		(vote_bit(raft, message->from) & ~raft->term_votes) != 0)
 		resume_election(raft, update);

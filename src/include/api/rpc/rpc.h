@@ -812,13 +812,22 @@ extern Status follows_status(const RpcCall *call);
  * returns RUSD_AGAIN at first, to give raft time for a turn.
  */
 extern Status leader_status(const RpcCall *call, const ControlState *control);
+
+typedef enum LeaderCheck
+{
+	LEADER_FOLLOWED,
+	LEADER_AHEAD, /* see ControlState.is_lagging */
+	LEADER_LOST
+} LeaderCheck;
+
 /*
  * These functions are for streams that must end when there is no leader (RPC-7).
  * leader_watch_begin() and leader_watch_end() count the open streams.  Call leader_watch_turn() in
- * each turn.  If it returns true, these streams must end.
+ * each turn.  leader_watch_ends() says whether its result ends a stream.
  */
 extern void leader_watch_begin(const RpcCall *call);
 extern void leader_watch_end(const RpcCall *call);
-extern bool leader_watch_turn(Rpc *rpc);
+extern LeaderCheck leader_watch_turn(Rpc *rpc);
+extern bool leader_watch_ends(const RpcCall *call, LeaderCheck check);
 
 #endif /* RPC_RPC_H */

@@ -19,6 +19,8 @@ typedef struct ControlState
 	uint64_t leader_id; /* 0: not known */
 	/* 1: this member has voted in an undecided election, and is connected to a majority. */
 	uint64_t is_electing;
+	/* 1: this member knows a leader, but has long failed to apply what that one has applied. */
+	uint64_t is_lagging;
 	uint64_t commit_index;
 	/* The next two fields are the index and the term of the newest entry in the log. */
 	uint64_t last_index;

@@ -99,3 +99,5 @@ RUSD_FAULT(resigns_without_successor, "a leader with a slow disk steps down alth
 RUSD_FAULT(cut_off_leader_stays, "a leader stays although only its heartbeats reach a majority")
 RUSD_FAULT(shrink_not_recorded, "the last voter acts on a removal before its WAL records the commit")
 RUSD_FAULT(shrink_by_leaving_leader, "one of two voters commits its own removal")
+RUSD_FAULT(lag_keeps_streams, "a member that cannot follow its leader keeps streams that require one")
+RUSD_FAULT(lost_election_goes_on, "a candidate that the witness has not elected still counts on its vote")

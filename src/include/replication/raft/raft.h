@@ -120,8 +120,13 @@ typedef struct RaftMessage
 	 * or VOTE: the sender's incarnation if it has a vote floor, else 0.  A HEARTBEAT echoes that.
 	 */
 	uint64_t read_id;
-	/* In an APPEND_ANSWER with `reject`, this is the `index` of the APPEND that was refused. */
-	uint64_t refused_at;
+	union
+	{
+		/* In an APPEND_ANSWER with `reject`, this is the `index` of the APPEND that was refused. */
+		uint64_t refused_at;
+		/* HEARTBEAT: the leader's, which the caller fills in.  0: nothing commits, or an older version. */
+		uint64_t applied_index;
+	};
 	RaftHealth health;
 	RaftRun runs[RAFT_MESSAGE_RUNS];
 	uint32_t run_count;
@@ -407,6 +412,8 @@ typedef struct RaftWitness
 	bool votes;     /* false: it is still a learner */
 	/* The newest term in which this member has asked for the vote.  The record may name this term. */
 	uint64_t asked_term;
+	uint64_t
+		denied_term; /* this member's term when the witness last denied it a vote or pre-vote */
 	uint32_t asked_ticks; /* ticks since the last question */
 	/* The fields from here on are used by a leader. */
 	/* The witness has voted for this leader in this term: see raft_holds_witness(). */

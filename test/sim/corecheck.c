@@ -16,9 +16,12 @@ check_packet(Model *model, Member *member, const Packet *packet)
 	VoteFloor acknowledged = {packet->acknowledged.term, message->index};
 
 	Check(sim_term_counter(message->term) < INDEX_MAX);
-	if ((message->kind == MESSAGE_VOTE_ANSWER && !message->reject) || message->kind == MESSAGE_VOTE)
+	/* An early request promises nothing [raft-30].  The candidate's vote counts when it leads. */
+	if ((message->kind == MESSAGE_VOTE_ANSWER && !message->reject) ||
+		message->kind == MESSAGE_APPEND ||
+		(message->kind == MESSAGE_VOTE && message->depends_on != 0))
 	{
-		uint64_t candidate = message->kind == MESSAGE_VOTE ? member->id : message->to;
+		uint64_t candidate = message->kind == MESSAGE_VOTE_ANSWER ? message->to : member->id;
 
 		if (*vote != 0 && *vote != candidate)
 			MODEL_FAIL(model,

@@ -62,6 +62,8 @@ logcheck_role(World *world, Member *member, const ControlState *control)
 	}
 	if (control->role != ROLE_LEADER)
 		return;
+	if (member->log.vote_end > member->log.flushed)
+		sim_violation(world, member, "no vote is forgotten", "it leads before its vote is flushed");
 	leader = &member->history->check.leader_of[counter];
 	if (*leader != 0 && *leader != member->id && history_is_intact(world))
 		sim_violation(world, member, "one leader a term", "two members lead term %" PRIu64,
@@ -129,6 +131,9 @@ logcheck_said(World *world, Member *member, const PeerMessage *message)
 	if (message->kind != PEER_RAFT || raft->kind == MESSAGE_PRE_VOTE ||
 		raft->kind == MESSAGE_PRE_VOTE_ANSWER)
 		return;
+	/* An early request promises nothing [raft-30].  The candidate's vote counts when it leads. */
+	if (raft->kind == MESSAGE_VOTE && raft->depends_on == 0)
+		return;
 	/* A message may have waited for a flush while the member went on; in the middle of a turn it has not told how far. */
 	if (raft->term < log->said_term &&
 		(raft->term < member->control.term || world->in_turn == member))
@@ -138,7 +143,7 @@ logcheck_said(World *world, Member *member, const PeerMessage *message)
 					  "it speaks in term %" PRIu64 " after term %" PRIu64, raft->term,
 					  log->said_term);
 	log->said_term = Max(log->said_term, raft->term);
-	if (raft->kind == MESSAGE_VOTE)
+	if (raft->kind == MESSAGE_VOTE || raft->kind == MESSAGE_APPEND)
 		check_vote(world, member, raft->term, member->id);
 	if (raft->kind == MESSAGE_VOTE_ANSWER && !raft->reject)
 		check_vote(world, member, raft->term, raft->to);

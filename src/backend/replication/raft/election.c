@@ -211,10 +211,23 @@ raft_need_witness(Raft *raft, RaftUpdate *update)
 }
 
 /*
- * Raft 3.8: no message with the new term and vote is sent until they are durable, and the
- * candidate's own vote counts only then (raft_count_own_vote()).  A pre-vote changes nothing on
- * disk, and need not wait.
+ * [raft-30] The voters flush their votes while the candidate flushes its own.  A crash may then make
+ * it campaign in the same term again, with a shorter log.  The echo keeps it from counting the votes
+ * for the longer one, so a voter that is not known to echo is asked only after the flush.
  */
+static void
+ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer, RaftUpdate *update)
+{
+	RaftMessage *request = ask_voter(raft, kind, voter->id, update);
+
+	request->transfer = transfer;
+	request->round = raft->incarnation;
+	if (voter->echoes && !transfer)
+		request->depends_on = 0;
+	voter->echoes = false;
+}
+
+/* Raft 3.8: the candidate leads only once its own vote is durable (raft_count_own_vote()). */
 void
 raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 {
@@ -241,7 +254,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	for (uint32_t i = 0; i < configuration->member_count; i++)
 		if (configuration->members[i].id != raft->member_id && raft_is_voter(raft, i) &&
 			!raft_is_witness(raft, i))
-			ask_voter(raft, kind, configuration->members[i].id, update)->transfer = transfer;
+			ask_member(raft, &raft->progress[i], kind, transfer, update);
 	if (pre_vote && witness_bit(raft) != 0)
 		raft_ask_witness(raft, MESSAGE_PRE_VOTE, update);
 	count_votes(raft, update);
@@ -284,7 +297,9 @@ count_votes(Raft *raft, RaftUpdate *update)
 	{
 		if (raft->role == ROLE_CANDIDATE)
 		{
-			become_leader(raft, update);
+			if ((raft->granted & vote_bit(raft, raft->member_id)) != 0 ||
+				FAULT(own_vote_not_awaited))
+				become_leader(raft, update);
 			return;
 		}
 		raft_campaign(raft, false, false, update);
@@ -318,7 +333,7 @@ raft_election_tick(Raft *raft, RaftUpdate *update)
 }
 
 /*
- * Only now the questions to the voters leave, and their disks may be slow, too.  So the time after which
+ * Only now have all requests left, and the voters' disks may be slow too.  So the time after which
  * the candidate asks the witness begins here.
  */
 void
@@ -357,7 +372,12 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 {
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE_ANSWER;
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
+	RaftProgress *voter = raft_progress_of(raft, message->from);
 
+	if (message->round != 0 && message->round != raft->incarnation && !FAULT(stale_vote_counted))
+		return;
+	if (pre_vote && voter != NULL)
+		voter->echoes = message->round != 0;
 	if (message->reject && message->from == raft->witness.id)
 		raft->witness.denied_term = raft->hard_state.term;
 	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0 &&
@@ -453,6 +473,7 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	answer = raft_message(raft, update, pre_vote ? MESSAGE_PRE_VOTE_ANSWER : MESSAGE_VOTE_ANSWER,
 						  message->from);
 	answer->reject = !grant;
+	answer->round = message->round;
 	/* Its longer log has won this member no election, so it must not keep others from the witness. */
 	answer->is_ill |=
 		raft->leaderless_ticks >= RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;

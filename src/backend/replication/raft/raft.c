@@ -133,7 +133,7 @@ measure_disk(Raft *raft)
 
 /*
  * [raft-25] The timer starts when this member's vote is durable.  The other voters' disks may be as
- * slow, so the timeout grows by the time that this took.  A candidate's voters only begin then.
+ * slow, so the timeout grows by the time that this took.  Some voters of a candidate only begin then.
  */
 static void
 run_election_timer(Raft *raft)

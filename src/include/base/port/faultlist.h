@@ -101,3 +101,5 @@ RUSD_FAULT(shrink_not_recorded, "the last voter acts on a removal before its WAL
 RUSD_FAULT(shrink_by_leaving_leader, "one of two voters commits its own removal")
 RUSD_FAULT(lag_keeps_streams, "a member that cannot follow its leader keeps streams that require one")
 RUSD_FAULT(lost_election_goes_on, "a candidate that the witness has not elected still counts on its vote")
+RUSD_FAULT(own_vote_not_awaited, "a candidate leads before its own vote is durable")
+RUSD_FAULT(stale_vote_counted, "a candidate counts a vote that it requested before its restart")

@@ -112,7 +112,8 @@ typedef struct RaftMessage
 	uint64_t last_index;
 	/*
 	 * APPEND, HEARTBEAT and their answers: the leader's newest round of heartbeats.  Answers of a
-	 * quorum prove that the leader still led when the round began (Raft 6.4).
+	 * quorum prove that the leader still led when the round began (Raft 6.4).  Vote requests: the
+	 * candidate's incarnation.  Their answers echo it, but those of older versions have 0.
 	 */
 	uint64_t round;
 	/*
@@ -392,6 +393,7 @@ typedef struct RaftProgress
 	RaftHealth health;
 	bool waits; /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;
+	bool echoes;     /* for a candidate: its answer to the pending pre-vote had the incarnation */
 	bool was_first;  /* it is in the majority that has promptly confirmed the latest read */
 	bool is_gone;    /* the last value of RaftEvent.gone for this member */
 	bool was_target; /* leadership was to be handed over to this member, in the latest attempt */
@@ -462,7 +464,7 @@ typedef struct Raft
 	uint64_t added_witness; /* the latest witness added to the log, if by this member; or 0 */
 	RaftRole role;
 	uint64_t leader_id; /* 0: unknown */
-	/* The newest term and vote.  They must be on disk before any message names them. */
+	/* The newest term and vote.  They must be on disk before a message promises them. */
 	HardState hard_state;
 	uint64_t last_index; /* the last index that was given to a proposal or taken from a message */
 	uint64_t last_term;

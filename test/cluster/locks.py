@@ -7,6 +7,7 @@ test/cluster/locks.py
 from __future__ import annotations
 
 import collections
+import functools
 import os
 import random
 import signal
@@ -223,6 +224,45 @@ def test_a_member_stops(cluster: Cluster) -> None:
     wait_until(lambda: here.range(b"s/", b"s0", count_only=True).count == 1, "its key is gone", 20)
     here.close()
     there.close()
+
+
+@pytest.mark.cluster(seed=1, election_ms=ELECTION_MS)
+@pytest.mark.parametrize("rounds", amounts("ROUNDS", slow=4, long=100))
+def test_retry_on_another_member(cluster: Cluster, rounds: int, seed: int) -> None:
+    """A waiter gives up on a partitioned member and acquires elsewhere with the same lease.  The old call's cleanup arrives afterwards."""
+    def until_done(function: Any, *arguments: Any) -> None:
+        wait_until(lambda: error_of(function, *arguments) is None, "a call succeeds despite elections")
+
+    def join(name: bytes, lease: int) -> Tuple[str, Any]:
+        method, kind = chooser.choice([("Lock/Lock", "v3lockpb.LockRequest"), ("Election/Campaign", "v3electionpb.CampaignRequest")])
+        return method, near.vectors.TYPES[kind](name=name, lease=lease)
+
+    def keys(client: Client, name: bytes) -> List[bytes]:
+        return [kv.key for kv in client.range(name + b"/", name + b"0", serializable=True).kvs]
+
+    chooser = random.Random(seed)
+    clients = {name: Client(member.endpoint).connect() for name, member in cluster.members.items()}
+    for lease in 1, 2:
+        clients["m0"].call("Lease/LeaseGrant", clients["m0"].message("LeaseGrantRequest", ID=lease, TTL=3600))
+    for name in (b"r%d" % number for number in range(rounds)):
+        isolated, *others = chooser.sample(sorted(clients), 3)
+        far, near = clients[isolated], clients[others[0]]
+        until_done(near.call, *join(name, 1))
+        waiter = far.begin(*join(name, 2))
+        wait_until(lambda far=far, name=name, waiter=waiter: waiter.done() or len(keys(far, name)) == 2, "the call waits")
+        for other in others:
+            cluster.router.rule(isolated, other, cut="reset")
+            cluster.router.rule(other, isolated, cut="reset")
+        steps = [waiter.cancel, functools.partial(until_done, near.call, "Lock/Unlock", request(near, "UnlockRequest", key=name + b"/1")),
+                 functools.partial(until_done, near.call, *join(name, 2))]
+        steps.insert(chooser.randrange(3), steps.pop(0))
+        for step in steps:
+            step()
+        cluster.heal()
+        # The second put follows the cleanup even if both had to be proposed again.
+        for _ in range(2):
+            until_done(far.put, b"barrier", b"")
+        assert keys(far, name) == [name + b"/2"]
 
 
 if __name__ == "__main__":

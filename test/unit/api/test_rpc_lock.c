@@ -627,6 +627,92 @@ test_observe_after_compaction(void **state)
 	settle();
 }
 
+/* ---- retries ---- */
+
+#define RETRIERS 3
+
+typedef struct Retrier
+{
+	Client *call;
+	Client *abandoned; /* the server has not yet noticed that its client has left */
+	bool holds;
+} Retrier;
+
+static void
+end_if_open(Client **client)
+{
+	if (*client != NULL)
+		call_end(*client);
+	*client = NULL;
+}
+
+static void
+retry_at_random(Retrier *retrier, int64_t lease)
+{
+	uint64_t choice = random_below(fixture, 10);
+	char key[32];
+
+	snprintf(key, sizeof(key), "n/%" PRIx64, (uint64_t) lease);
+	if (choice < 3)
+		end_if_open(&retrier->abandoned);
+	else if (retrier->holds && choice == 3)
+	{
+		retrier->holds = false;
+		unlock(key);
+	}
+	else if (retrier->call == NULL && (!retrier->holds || choice == 4))
+		retrier->call = choice % 2 == 0 ? begin_lock("n", lease) : begin_campaign("n", lease, "");
+	if (retrier->abandoned == NULL && (retrier->holds || random_below(fixture, 3) == 0))
+	{
+		retrier->abandoned = retrier->call;
+		retrier->call = NULL;
+	}
+	else if (retrier->holds)
+		end_if_open(&retrier->call);
+}
+
+/* [rpc-16] Clients give up and retry at any step, and the server notices that at any later one. */
+static void
+test_retries_with_the_same_lease(void **state)
+{
+	Retrier retriers[RETRIERS] = {{0}};
+	int acquired = 0;
+
+	(void) state;
+	for (int64_t lease = 1; lease <= RETRIERS; lease++)
+		grant(lease);
+	for (int step = 0; step < 20000; step++)
+	{
+		uint64_t chosen = random_below(fixture, RETRIERS + 2);
+		int holders = 0;
+
+		if (chosen < RETRIERS)
+			retry_at_random(&retriers[chosen], (int64_t) chosen + 1);
+		else if (chosen == RETRIERS)
+			pass();
+		else
+			(void) serve();
+		for (Retrier *r = retriers; r < retriers + RETRIERS; r++)
+		{
+			if (r->call != NULL && r->call->answered)
+			{
+				r->holds = r->call->code == 0;
+				acquired += r->holds;
+				end_if_open(&r->call);
+			}
+			holders += r->holds;
+		}
+		assert_in_range(holders, 0, 1);
+	}
+	assert_true(acquired > 100);
+	for (Retrier *r = retriers; r < retriers + RETRIERS; r++)
+	{
+		end_if_open(&r->call);
+		end_if_open(&r->abandoned);
+	}
+	settle();
+}
+
 int
 main(void)
 {
@@ -640,6 +726,7 @@ main(void)
 		TEST(test_long_name),
 		TEST(test_observe),
 		TEST(test_observe_after_compaction),
+		TEST(test_retries_with_the_same_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "api/services/queue.h"
 #include "api/services/services.h"
 #include "base/ipc/locks.h"
+#include "base/port/fault.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 
@@ -293,11 +294,9 @@ client_delete_if(RpcCall *call, const CreatedKey *key, const CreatedKey *other)
  * connection has gone in the middle of a transaction: the call stays until the key is deleted
  * (HOLD_UNDO).
  *
- * There is one exception: the client went before its key was there, its request names a lease, and
- * the key is already the oldest one.  Then the key stays until the lease ends.  The reason is that
- * the client may have sent the same request to another member, because there was no leader.  Both
- * requests have the same key, because the key is made from the lease.  So the client may already
- * have got the lock from the other member.
+ * [rpc-16] A client with its own lease may have repeated the request, even on another member.  Both
+ * requests use the same key, and the second leaves no trace.  So the transaction deletes such a key
+ * only while an older one exists, which proves that no request has acquired the lock with it.
  */
 
 /* The error for a candidate whose key was deleted (ELECT-4). */
@@ -317,7 +316,6 @@ typedef struct QueuePlace
 	bool sets_value;    /* if the call's key exists already, its value is replaced */
 	bool has_own_lease; /* the server has granted the lease for this call alone */
 	bool has_waited;    /* there was an older key when the call's key was put or found */
-	bool left_early;    /* the client had gone before the call's key was put or found */
 	bool is_kept;       /* the call has succeeded, so its key is not deleted */
 	CreatedKey ahead;   /* the older key whose deletion the call waits for; revision 0: none yet */
 	Arena memory;       /* has the bytes of the key `ahead` */
@@ -435,7 +433,7 @@ static Status
 take_away(RpcCall *call)
 {
 	QueuePlace *place = call->state;
-	bool only_behind = place->left_early && !place->has_own_lease;
+	bool only_behind = !place->has_own_lease && !FAULT(undo_takes_held_lock);
 	SharedSnapshot *shared;
 	Status status = snapshot_current(call->rpc, &shared);
 
@@ -589,8 +587,7 @@ queue_joined(RpcCall *call)
 		before = response->responses[0]->response_range->kvs[0];
 	place->joined = response->header->revision;
 	place->own.revision = before == NULL ? place->joined : before->create_revision;
-	place->left_early = call_is_over(call);
-	if (place->left_early)
+	if (call_is_over(call))
 		return call_go_on(call, take_away);
 	if (before == NULL)
 		return call_go_on(call, key_created);
@@ -765,6 +762,21 @@ election_first_in_queue(RpcCall *call)
 	return status;
 }
 
+/* If the key was deleted during the wait, the next candidate leads. */
+static Status
+election_check_key(RpcCall *call)
+{
+	const QueuePlace *place = call->state;
+	SharedSnapshot *shared;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	if (status == RUSD_OK && place->has_waited && !FAULT(leads_without_key))
+		status = find_again(&shared->snapshot, &place->own);
+	if (status == RUSD_NOT_FOUND)
+		return client_failed_with(call, NOT_LEADER_TEXT);
+	return status == RUSD_OK ? election_first_in_queue(call) : status;
+}
+
 Status
 election_campaign(RpcCall *call)
 {
@@ -779,7 +791,7 @@ election_campaign(RpcCall *call)
 	place->value = (Bytes){value, request->value.len};
 	place->sets_value = true;
 	place->lease = request->lease;
-	place->on_first = election_first_in_queue;
+	place->on_first = election_check_key;
 	return queue_join(call, place, bytes_of_data(request->name));
 }
 

@@ -103,3 +103,5 @@ RUSD_FAULT(lag_keeps_streams, "a member that cannot follow its leader keeps stre
 RUSD_FAULT(lost_election_goes_on, "a candidate that the witness has not elected still counts on its vote")
 RUSD_FAULT(own_vote_not_awaited, "a candidate leads before its own vote is durable")
 RUSD_FAULT(stale_vote_counted, "a candidate counts a vote that it requested before its restart")
+RUSD_FAULT(undo_takes_held_lock, "a cancelled waiter deletes its key although that holds the lock")
+RUSD_FAULT(leads_without_key, "a candidate whose key was deleted wins the election")

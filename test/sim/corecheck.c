@@ -16,10 +16,10 @@ check_packet(Model *model, Member *member, const Packet *packet)
 	VoteFloor acknowledged = {packet->acknowledged.term, message->index};
 
 	Check(sim_term_counter(message->term) < INDEX_MAX);
-	/* An early request promises nothing [raft-30].  The candidate's vote counts when it leads. */
+	/* A request to a member promises nothing [raft-30].  The candidate's vote counts when it leads. */
 	if ((message->kind == MESSAGE_VOTE_ANSWER && !message->reject) ||
 		message->kind == MESSAGE_APPEND ||
-		(message->kind == MESSAGE_VOTE && message->depends_on != 0))
+		(message->kind == MESSAGE_VOTE && model_is_witness(message->to)))
 	{
 		uint64_t candidate = message->kind == MESSAGE_VOTE_ANSWER ? message->to : member->id;
 

@@ -131,8 +131,8 @@ logcheck_said(World *world, Member *member, const PeerMessage *message)
 	if (message->kind != PEER_RAFT || raft->kind == MESSAGE_PRE_VOTE ||
 		raft->kind == MESSAGE_PRE_VOTE_ANSWER)
 		return;
-	/* An early request promises nothing [raft-30].  The candidate's vote counts when it leads. */
-	if (raft->kind == MESSAGE_VOTE && raft->depends_on == 0)
+	/* A request to a member promises nothing [raft-30].  The candidate's vote counts when it leads. */
+	if (raft->kind == MESSAGE_VOTE && raft->to != SIM_FIRST_ID + SIM_WITNESS)
 		return;
 	/* A message may have waited for a flush while the member went on; in the middle of a turn it has not told how far. */
 	if (raft->term < log->said_term &&

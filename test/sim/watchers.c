@@ -10,6 +10,8 @@
 #include "rusd.h"
 
 #include "api/rpc/rpc.h"
+/* A macro of the metrics, and a function of the simulator. */
+#undef observe
 #include "sim.h"
 
 #define ELECTION_NS SIM_SECOND

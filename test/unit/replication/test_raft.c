@@ -857,10 +857,46 @@ the_same_events_give_the_same_state(void **state)
 	assert_memory_equal(a.spans, b.spans, sizeof(a.spans));
 }
 
+/* [raft-30] A runs this version, and B an older one.  Entry 11 is not flushed. */
+static void
+a_vote_is_bound_to_the_incarnation(void **state)
+{
+	World world = {0};
+	RaftMessage answer = {.kind = MESSAGE_PRE_VOTE_ANSWER, .from = A, .term = 4};
+
+	(void) state;
+	start_three(&world, (HardState){.term = 3, .commit_index = 10, .commit_term = 3}, 10, 3);
+	receive(&world, (RaftMessage){.kind = MESSAGE_APPEND,
+								  .from = B,
+								  .term = 3,
+								  .index = 10,
+								  .log_term = 3,
+								  .last_index = 11,
+								  .runs = {{11, 3}},
+								  .run_count = 1});
+	step(&world, APPENDED(11, 5000));
+	while (world.raft.role == ROLE_FOLLOWER)
+		step(&world, (RaftEvent){.kind = RAFT_TICK, .is_deserted = true});
+	answer.round = said(&world, MESSAGE_PRE_VOTE, A)->round;
+	receive(&world, answer);
+	assert_int_equal(said(&world, MESSAGE_VOTE, A)->depends_on, 0);
+	assert_int_equal(said(&world, MESSAGE_VOTE, B)->depends_on, 5000);
+	step(&world, HARD_STATE_APPENDED(11, 6000));
+	step(&world, FLUSHED(6000));
+	answer.kind = MESSAGE_VOTE_ANSWER;
+	answer.round++;
+	receive(&world, answer);
+	assert_int_equal(world.raft.role, ROLE_CANDIDATE);
+	answer.round--;
+	receive(&world, answer);
+	assert_int_equal(world.raft.role, ROLE_LEADER);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_vote_is_bound_to_the_incarnation),
 		cmocka_unit_test(the_only_voter_elects_itself_at_the_first_tick),
 		cmocka_unit_test(the_first_timeout_may_be_short),
 		cmocka_unit_test(its_vote_counts_only_when_it_is_durable),

@@ -213,7 +213,7 @@ raft_need_witness(Raft *raft, RaftUpdate *update)
 /*
  * [raft-30] The voters flush their votes while the candidate flushes its own.  A crash may then make
  * it campaign in the same term again, with a shorter log.  The echo keeps it from counting the votes
- * for the longer one, so a voter that is not known to echo is asked only after the flush.
+ * for the longer one, so a voter that is not known to echo is asked once the log is durable.
  */
 static void
 ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer, RaftUpdate *update)
@@ -222,16 +222,26 @@ ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer,
 
 	request->transfer = transfer;
 	request->round = raft->incarnation;
-	if (voter->echoes && !transfer)
-		request->depends_on = 0;
+	if (kind == MESSAGE_VOTE)
+		request->depends_on =
+			voter->echoes && !transfer ? 0 : raft_durable_at(raft, raft->last_index);
 	voter->echoes = false;
+}
+
+/* Asks the data members that have not responded yet. */
+static void
+ask_members(Raft *raft, RaftMessageKind kind, bool transfer, RaftUpdate *update)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+		if (raft->progress[i].id != raft->member_id && raft_is_voter(raft, i) &&
+			!raft_is_witness(raft, i) && ((raft->granted | raft->rejected) >> i & 1) == 0)
+			ask_member(raft, &raft->progress[i], kind, transfer, update);
 }
 
 /* Raft 3.8: the candidate leads only once its own vote is durable (raft_count_own_vote()). */
 void
 raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 {
-	const RaftConfiguration *configuration = &raft->configuration;
 	RaftMessageKind kind = pre_vote ? MESSAGE_PRE_VOTE : MESSAGE_VOTE;
 
 	Check(raft->role != ROLE_LEADER && !raft_floor_bars(raft));
@@ -251,10 +261,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 		raft->owed_index = 0;
 		raft_give_hard_state(raft, update);
 	}
-	for (uint32_t i = 0; i < configuration->member_count; i++)
-		if (configuration->members[i].id != raft->member_id && raft_is_voter(raft, i) &&
-			!raft_is_witness(raft, i))
-			ask_member(raft, &raft->progress[i], kind, transfer, update);
+	ask_members(raft, kind, transfer, update);
 	if (pre_vote && witness_bit(raft) != 0)
 		raft_ask_witness(raft, MESSAGE_PRE_VOTE, update);
 	count_votes(raft, update);
@@ -322,6 +329,10 @@ witness_delay(const Raft *raft)
 void
 raft_election_tick(Raft *raft, RaftUpdate *update)
 {
+	/* A slow flush has extended the timeout, which a lost request must not use up. */
+	if (raft->role == ROLE_CANDIDATE && raft->elapsed > 0 &&
+		raft->elapsed % (2 * raft->options.election_ticks) == 0)
+		ask_members(raft, MESSAGE_VOTE, false, update);
 	if (witness_bit(raft) == 0)
 		return;
 	if (raft->role == ROLE_PRE_CANDIDATE)
@@ -461,10 +472,9 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 			raft->hard_state.vote = message->from;
 			if (!FAULT(vote_forgotten))
 				raft_give_hard_state(raft, update);
-		}
-		/* Stop asking for pre-votes: the other candidate is better. */
-		if (grant && raft->hard_state.vote != raft->member_id)
+			/* Stop asking for pre-votes.  A repeated request does not restart the timer. */
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
+		}
 	}
 	/*
 	 * Raft 3.8: an answer may be sent only when its vote and its term are durable.  A yes to a

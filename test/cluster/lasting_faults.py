@@ -75,6 +75,34 @@ def test_leadership_leaves_an_mtu_black_hole(program):
         assert bed.wait_leader() != leader.name
 
 
+@pytest.mark.parametrize("fault", ["mtu", "disk"])
+def test_lagging_follower_ends_watches(program, fault):
+    """It hears heartbeats.  With a hung disk, it still applies entries until its WAL buffers are full."""
+    with Testbed(program, ["--election-timeout=%d" % TIMERS_MS, "--wal-buffers=4MiB"]) as bed:
+        leader, follower, _ = start(bed)
+        writer, client = Client(leader.endpoint).connect(), Client(follower.endpoint).connect()
+        lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=3600)).ID
+        renew, renewals = client.duplex("Lease/LeaseKeepAlive", metadata=(("hasleader", "true"),))
+        healthy, lagging = (watch_with_leader(each, b"key") for each in (writer, client))
+        if fault == "mtu":
+            bed.wan.impair(follower.address, mtu=1450)
+        else:
+            follower.disk.delay = PAUSED
+        for number in range(12):
+            writer.put(b"bulk", noise(500_000, number))
+        writer.put(b"key", b"value")
+
+        assert "etcdserver: no leader" in str(error_of(next, lagging))
+        assert "etcdserver: no leader" in str(error_of(watch_with_leader, client, b"key"))
+        assert next(healthy).events
+        renew(client.message("LeaseKeepAliveRequest", ID=lease))
+        assert next(renewals).TTL == 3600
+
+        bed.wan.impair(follower.address)
+        follower.disk.delay = 0
+        wait_until(lambda: error_of(watch_with_leader, client, b"key") is None, "the follower accepts watches again", 2 * PATIENCE)
+
+
 def test_catching_up_over_a_thin_link_sends_data_once(program):
     count, size = 15, 400_000
     with Testbed(program, ["--election-timeout=%d" % STEADY_MS]) as bed:

@@ -340,6 +340,14 @@ chaos_finish(World *world, uint32_t number)
 
 /* ---- after a membership change ---- */
 
+/* Until a removal is durable, the old quorum may need each remaining voter, the witness included. */
+static bool
+witness_is_lost(const World *world)
+{
+	return world->witness.is_there &&
+		   (!world->witness.has_record || world->witness.lost_at != UINT64_MAX);
+}
+
 void
 chaos_note_change(World *world, const ClientOp *op)
 {
@@ -365,7 +373,7 @@ chaos_crash_after_change(World *world, Member *removed)
 		if (world->members[i].state == MEMBER_UP)
 			member_end(&world->members[i], END_POWER_CUT);
 	}
-	if (removed != NULL && removed->state != MEMBER_ABSENT)
+	if (removed != NULL && removed->state != MEMBER_ABSENT && !witness_is_lost(world))
 		removed->state = MEMBER_GONE;
 }
 
@@ -380,7 +388,7 @@ chaos_heal(World *world)
 
 		/* Who was removed may go on to disturb, or not. */
 		if (!world->options.disasters && world->history->model.members[i] == MODEL_REMOVED &&
-			sim_percent(&world->schedule, 50))
+			sim_percent(&world->schedule, 50) && !witness_is_lost(world))
 		{
 			if (member->state == MEMBER_UP)
 				member_end(member, END_KILLED);

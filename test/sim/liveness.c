@@ -149,6 +149,8 @@ disable_member(Member *member)
 		world->liveness.down |= 1u << member->number;
 		member_end(member, END_KILLED);
 	}
+	if (fault == SIM_STAYS_ISOLATED)
+		world->liveness.isolated |= 1u << member->number;
 	if (fault == SIM_STAYS_STALLED)
 		chaos_stall_disk(member, UINT64_MAX);
 	for (uint32_t i = 0; i < world->member_count; i++)

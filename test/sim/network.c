@@ -238,6 +238,8 @@ witness_take(World *world, SimParcel *parcel)
 	bool sees_old = FAULT(witness_in_two_steps) && sim_percent(&world->wire, 50);
 	const WitnessRecord *seen = sees_old ? &witness->before : &witness->record;
 	RaftMessage *answer = &parcel->message.raft;
+	bool is_racing = question.kind == MESSAGE_PRE_VOTE &&
+					 (world->liveness.isolated >> number_of_member(world, question.from) & 1) != 0;
 
 	/* A member that is alone with its witness stands still without it, as doc/witness.md says. */
 	if (world->now >= witness->lost_at && model_count_members(world->history, MODEL_VOTER) > 1)
@@ -246,7 +248,8 @@ witness_take(World *world, SimParcel *parcel)
 		witness->has_record = FAULT(witness_forgets);
 		witness->record = (WitnessRecord){0};
 	}
-	if (!witness->has_record || witness_is_away(world) || liveness_excludes(world, question.from))
+	if (!witness->has_record || witness_is_away(world) ||
+		(liveness_excludes(world, question.from) && !is_racing))
 	{
 		free(parcel);
 		return;

@@ -488,6 +488,7 @@ typedef struct SimLiveness
 	LivenessPhase phase;
 	uint32_t core; /* a bit for each member */
 	uint32_t down;
+	uint32_t isolated;      /* these still reach the witness, but lose the race for its vote */
 	uint32_t spare_members; /* beyond the smallest majority */
 	uint64_t sync_ns;       /* of the slowest disk */
 	uint64_t delay_ns;      /* one way */

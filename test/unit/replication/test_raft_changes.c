@@ -198,6 +198,91 @@ a_handover_survives_the_removal_of_another_member(void **state)
 	assert_non_null(said(&world, MESSAGE_TIMEOUT_NOW, B));
 }
 
+/* ---- from two voters to one [raft-29] ---- */
+
+static RaftEvent
+removal_of(const World *world, uint64_t member)
+{
+	return (RaftEvent){.kind = RAFT_PROPOSE,
+					   .changes[0] = {.kind = CHANGE_REMOVE,
+									  .member_id = member,
+									  .judged_at = world->raft.configuration.index},
+					   .change_count = 1};
+}
+
+/* Entry 12 has removed B, and ends at position 7000. */
+static void
+lead_two(World *world)
+{
+	lead_three(world);
+	acknowledge(world, A, 11);
+	step(world, removal_of(world, B));
+	step(world, APPENDED(12, 7000));
+	step(world, FLUSHED(7000));
+	acknowledge(world, A, 12);
+}
+
+static void
+the_last_voter_records_the_commit_first(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lead_two(&world);
+	step(&world, removal_of(&world, A));
+	step(&world, APPENDED(13, 8000));
+	acknowledge(&world, A, 13);
+	step(&world, FLUSHED(8000));
+	assert_int_equal(world.update.records[0].hard_state.commit_index, 13);
+	assert_int_equal(said(&world, MESSAGE_APPEND, A)->depends_on, RAFT_AFTER_TURN);
+	step(&world, HARD_STATE_APPENDED(13, 9000));
+	assert_int_equal(world.raft.ceiling, 7000);
+	assert_int_equal(world.raft.commit_position, 7000);
+	step(&world, FLUSHED(9000));
+	assert_int_equal(world.raft.commit_position, 9000);
+}
+
+static void
+one_of_two_voters_never_commits_its_removal(void **state)
+{
+	World world = {0};
+	RaftMessage append = {.kind = MESSAGE_APPEND,
+						  .from = A,
+						  .term = 5,
+						  .index = 12,
+						  .log_term = 4,
+						  .last_index = 13,
+						  .runs = {{13, 5}},
+						  .run_count = 1};
+	RaftEvent event;
+
+	(void) state;
+	lead_two(&world);
+	receive(
+		&world,
+		(RaftMessage){
+			.kind = MESSAGE_HEARTBEAT_ANSWER, .from = A, .term = 4, .index = 12, .is_ill = true});
+	event = removal_of(&world, ME);
+	assert_int_equal(step(&world, event)->propose_status, RUSD_UNHEALTHY);
+	/* A leads and appends the removal, but this member wins the next election. */
+	event.kind = RAFT_RECEIVE;
+	event.message = &append;
+	event.changes[0].index = 13;
+	step(&world, event);
+	receive(&world, (RaftMessage){.kind = MESSAGE_TIMEOUT_NOW, .from = A, .term = 5});
+	step(&world, HARD_STATE_APPENDED(13, 8000));
+	step(&world, FLUSHED(8000));
+	receive(&world, (RaftMessage){.kind = MESSAGE_VOTE_ANSWER, .from = A, .term = 6});
+	step(&world, APPENDED(14, 9000));
+	step(&world, FLUSHED(9000));
+	receive(&world,
+			(RaftMessage){.kind = MESSAGE_APPEND_ANSWER, .from = A, .term = 6, .index = 14});
+	assert_int_equal(world.raft.commit_index, 12);
+	assert_int_equal(world.raft.ceiling, 0);
+	step(&world, TICK);
+	assert_non_null(said(&world, MESSAGE_TIMEOUT_NOW, A));
+}
+
 /* ---- the best target of a handover ---- */
 
 #define GONE_A UINT64_C(2)
@@ -337,6 +422,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_last_voter_records_the_commit_first),
+		cmocka_unit_test(one_of_two_voters_never_commits_its_removal),
 		cmocka_unit_test(a_change_is_in_use_when_it_is_committed),
 		cmocka_unit_test(the_ceiling_stops_at_a_change),
 		cmocka_unit_test(who_is_removed_is_told_that_it_is),

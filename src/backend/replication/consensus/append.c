@@ -95,6 +95,17 @@ tell_core(Consensus *c, uint64_t end)
 	core_step(c, &event);
 }
 
+/*
+ * A new segment's header gets the commit index of the last batch, so it needs the configuration of
+ * that moment.  Recovery starts from both if the control record is lost.
+ */
+static void
+follow_configuration(Consensus *c)
+{
+	if (unlikely(c->append.wal.configuration.index != c->raft.configuration.index))
+		wal_appender_set_configuration(&c->append.wal, &c->raft.configuration);
+}
+
 void
 append_finish(Consensus *c)
 {
@@ -107,20 +118,10 @@ append_finish(Consensus *c)
 	pages_keep(c, c->raft.last_index);
 	c->append.last_append_ns = c->now_ns;
 	end = wal_batch_end(wal, logged_commit(c), c->raft.commit_term);
+	follow_configuration(c);
 	tell_core(c, end);
 	log_time_record(&c->shm->log_times[LOG_STEP_APPENDED], wal->position, c->now_ns);
 	INJECT("raft-after-append");
-}
-
-/*
- * A new batch may begin a new segment of the log.  Updates the configuration that the header of
- * this segment gets.
- */
-static void
-follow_configuration(Consensus *c)
-{
-	if (unlikely(c->append.wal.configuration.index != c->raft.configuration.index))
-		wal_appender_set_configuration(&c->append.wal, &c->raft.configuration);
 }
 
 /*
@@ -138,7 +139,6 @@ find_room(Consensus *c, uint64_t bytes, uint32_t keeps)
 	append_finish(c);
 	wal->keeps_spare = c->raft.role != ROLE_LEADER && c->raft.voters_count != 1;
 	wal->keeps_bytes = keeps;
-	follow_configuration(c);
 	if (wal_batch_begin(wal, bytes) != RUSD_OK)
 	{
 		c->append.full_turn = c->turn;
@@ -175,9 +175,9 @@ append_mark(Consensus *c, bool at_once)
 		wal->marked = 0; /* that mark does not tell the change */
 	if (c->core.record_count > 0 || !wal_mark_is_due(wal) || !(at_once || is_idle || has_change))
 		return;
-	follow_configuration(c);
 	if (wal_append_mark(wal, logged_commit(c), c->raft.commit_term) != RUSD_OK)
 		return; /* a later turn appends the mark */
+	follow_configuration(c);
 	append_take_in(c);
 	tell_core(c, wal->position);
 }

@@ -258,19 +258,19 @@ check_one_history(const Journal *journal)
 static void
 choose_newest_tail(Journal *journal)
 {
-	EntryRun newest = {0};
+	LogPosition newest = {0};
 
 	for (size_t i = 0; i < journal->term_count; i++)
 		if (journal->terms[i].last != 0)
-			newest = (EntryRun){.term = journal->terms[i].term, .last = journal->terms[i].last};
+			newest = (LogPosition){journal->terms[i].term, journal->terms[i].last};
 	for (size_t i = 0; i < journal->run_count; i++)
 	{
-		const EntryRun *run = &journal->runs[i];
+		LogPosition end = {journal->runs[i].term, journal->runs[i].last};
 
-		if (run->term > newest.term || (run->term == newest.term && run->last > newest.last))
-			newest = *run;
+		if (logpos_compare(end, newest) > 0)
+			newest = end;
 	}
-	choose_entry(journal, newest.last, newest.term);
+	choose_entry(journal, newest.index, newest.term);
 }
 
 static int

@@ -10,6 +10,7 @@
 #include "backup/restore/restore.h"
 #include "backup/restore/sort.h"
 #include "backup/verify/verify.h"
+#include "base/format/logposition.h"
 
 #define DIRECTORIES_MAX 16
 

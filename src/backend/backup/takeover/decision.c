@@ -9,6 +9,7 @@
 #include "rusd.h"
 
 #include "backup/takeover/decision.h"
+#include "base/format/logposition.h"
 
 #define DIGITS_MAX 16
 
@@ -62,13 +63,12 @@ report_conflict(const TakeoverReport *a, const TakeoverReport *b)
 static bool
 report_beats(const TakeoverReport *a, const TakeoverReport *b)
 {
+	int order = logpos_compare((LogPosition){a->last_term, a->last_index},
+							   (LogPosition){b->last_term, b->last_index});
+
 	if (a->is_learner != b->is_learner)
 		return a->is_learner < b->is_learner;
-	if (a->last_term != b->last_term)
-		return a->last_term > b->last_term;
-	if (a->last_index != b->last_index)
-		return a->last_index > b->last_index;
-	return a->member_id < b->member_id;
+	return order != 0 ? order > 0 : a->member_id < b->member_id;
 }
 
 void

@@ -75,8 +75,8 @@ majority_is_empty(const StartFacts *f)
 static bool
 log_is_newer(const PeerFacts *a, const PeerFacts *b)
 {
-	return a->last_term != b->last_term ? a->last_term > b->last_term
-										: a->last_index > b->last_index;
+	return logpos_compare((LogPosition){a->last_term, a->last_index},
+						  (LogPosition){b->last_term, b->last_index}) > 0;
 }
 
 /* The order is total, so only one member acts if all are forced at once. */

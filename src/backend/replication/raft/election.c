@@ -30,6 +30,7 @@
  */
 #include "rusd.h"
 
+#include "base/format/logposition.h"
 #include "raft_int.h"
 
 static void count_votes(Raft *raft, RaftUpdate *update);
@@ -425,10 +426,9 @@ raft_give_up_election(Raft *raft, RaftUpdate *update)
 static bool
 is_up_to_date(const Raft *raft, const RaftMessage *message)
 {
-	uint64_t last_term = term_untagged(raft->last_term);
+	LogPosition own = {term_untagged(raft->last_term), raft->last_index};
 
-	return message->log_term > last_term ||
-		   (message->log_term == last_term && message->index >= raft->last_index);
+	return logpos_compare((LogPosition){message->log_term, message->index}, own) >= 0;
 }
 
 /*

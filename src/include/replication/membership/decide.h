@@ -7,6 +7,7 @@
 #ifndef MEMBERSHIP_DECIDE_H
 #define MEMBERSHIP_DECIDE_H
 
+#include "base/format/logposition.h"
 #include "base/format/walformat.h"
 #include "replication/membership/probe.h"
 

@@ -14,8 +14,8 @@ import pytest
 
 from auto import AUTO, Pods, lose_volume, waits
 from certs import Authority
-from cluster import TIMERS_MS
-from node import PATIENCE, free_ports, wait_until
+from cluster import ELECTION_MS, TIMERS_MS
+from node import PATIENCE, Client, free_ports, send, wait_until
 from ownership import LISTENS_LONG, peer_url, refuses_to_start
 from recovery import RESTORE, content, site, started, top  # noqa: F401
 
@@ -234,6 +234,64 @@ def test_survivor_behind_archive_dir(options, top):  # noqa: F811
             m.flags += ["--archive-dir=%s" % top, "--archive-timeout=1s", "--backup-interval=1h"]
         pods.begin(3)
         leave_stale_survivor(pods, top)
+
+
+def depose_with_long_tail(pods):
+    """Stops m2 with more uncommitted entries than the other two then commit in a later term."""
+    *others, deposed = pods.all
+    pods.lead(deposed.name)
+    keys = [b"unanswered-%02d" % i for i in range(60)]
+
+    def appended():
+        wal = b"".join(content(path) for path in pathlib.Path(deposed.stored).glob("wal/0*"))
+        return all(key in wal for key in keys)
+    with contextlib.closing(Client(deposed.endpoint)) as client:
+        client.put(b"key-early", b"x")
+        send([pid for m in others for pid in m.processes()], signal.SIGSTOP)
+        calls = [client.begin("KV/Put", client.message("PutRequest", key=key)) for key in keys]
+        wait_until(appended, "the WAL has %d more entries" % len(calls), every=0.1)
+        for m in deposed, *others:
+            m.stop(signal.SIGKILL)
+    pods.launch(*others)
+    wait_until(lambda: pods.poll("put", "key-later", "x", at=others).returncode == 0, "a later term commits", every=0.1)
+    return deposed
+
+
+@pytest.mark.parametrize("flag", ["--archive-remote", "--archive-dir"])
+def test_deposed_leader_is_behind_the_archive(site, flag):  # noqa: F811
+    pods = site(3, "--backup-interval=1h", "--wal-segment-size=1MiB")
+    for m in pods.all:
+        m.flags = [word.replace("--archive-remote", flag) for word in m.flags]
+    pods.begin(3)
+    history = wait_until(lambda: list(pods.archive.rglob("*.db")), "a backup is archived", every=0.1)[0].parent
+    deposed = depose_with_long_tail(pods)
+    wait_until(lambda: any(b"key-later" in content(path) for path in history.glob("*.part")), "the key is archived", every=0.1)
+    backup = pods.top / "backup"
+    assert pods.ctl("snapshot", "save", str(backup), at=[pods.members[pods.wait_leader()]]).returncode == 0
+    index = int.from_bytes(content(backup).partition(b"consistent_index")[2][:8], "big")
+    deposed.flags.append("--election-timeout=%d" % ELECTION_MS)     # a refusal takes four of them
+
+    def is_refused():
+        for m in pods.all[:2]:
+            lose_volume(m)
+        pods.launch(*pods.all)
+        waits(pods.seed, "#archive-newest")
+        pods.refuses("#force-archive", "force-new-cluster", "--data-dir", deposed.data)
+        deposed.stop(signal.SIGKILL)
+    is_refused()
+
+    # Neither an unfinished upload nor an older backup hides the term of the parts.
+    for path in sorted(history.glob("*.db"))[1:]:
+        path.unlink()
+    after = max(int(path.stem[-16:], 16) for path in history.glob("*.part")) + 1
+    (history / ("%016x-%016x.part" % (after, after))).touch()
+    is_refused()
+
+    # Only a backup has the later term.
+    for path in history.glob("*.part"):
+        path.unlink()
+    backup.rename(history / ("%016x.db" % index))
+    is_refused()
 
 
 def test_hanging_archive_does_not_prevent_forcing(site):  # noqa: F811

@@ -56,6 +56,22 @@ violation(const char *rule)
 
 #define REQUIRE(rule) ((rule) ? (void) 0 : violation(#rule))
 
+/* Members end at (1, 1) at most, so the archive can be ahead by its term or its index alone. */
+static void
+pick_archive_end(StartFacts *f)
+{
+	static const LogPosition ends[] = {{0, 0}, {1, 1}, {2, 0}, {0, 2}};
+
+	f->archived = ends[pick(lengthof(ends))];
+}
+
+static bool
+covers_archive(const StartFacts *f, const PeerFacts *peer)
+{
+	return f->archived.term <= term_untagged(peer->last_term) &&
+		   f->archived.index <= peer->last_index;
+}
+
 static void
 pick_empty_member(StartFacts *f)
 {
@@ -71,7 +87,6 @@ pick_empty_member(StartFacts *f)
 	/* Other members do not watch the owner. */
 	if (f->archive == ARCHIVE_OWNED && !(f->is_seed && f->restores))
 		f->archive = ARCHIVE_RESTORABLE;
-	f->archived_index = f->archive >= ARCHIVE_OCCUPIED ? pick(2) : 0;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
 	f->has_snapshot = f->call == LEADER_SILENT && pick(2); /* a called member can only join */
 	f->has_rival = is_auto && pick(2);
@@ -86,7 +101,11 @@ pick_empty_member(StartFacts *f)
 
 		f->peers[i].state = state + (state >= PEER_SELF);
 		f->peers[i].sign = is_auto && i < f->listed ? SIGN_NONE : pick(SIGN_CALLING + 1);
+		f->peers[i].last_term = term_tagged(1, 7);
+		f->peers[i].last_index = 1;
 	}
+	if (f->archive >= ARCHIVE_FAULTY && start_newest(f) != START_NO_PEER)
+		pick_archive_end(f);
 }
 
 static void
@@ -103,13 +122,13 @@ pick_survivor(StartFacts *f)
 	f->archive = pick(2) ? ARCHIVE_FAULTY : ARCHIVE_EMPTY;
 	f->has_majority = pick(2);
 	f->is_overdue = pick(2);
-	f->archived_index = pick(3);
+	pick_archive_end(f);
 	f->own = pick(f->listed);
 	for (int i = 0; i < f->listed; i++)
 	{
 		f->peers[i].state = states[pick(i == f->own ? 2 : lengthof(states))];
 		f->peers[i].id = (i + 1) % MEMBERS;
-		f->peers[i].last_term = pick(2);
+		f->peers[i].last_term = pick(2) ? term_tagged(1, 7) : 0;
 		f->peers[i].last_index = pick(2);
 	}
 }
@@ -180,7 +199,7 @@ check_force(StartFacts *f)
 	REQUIRE((f->archive == ARCHIVE_FAULTY) == (start_decide(f).reason == REASON_FORCE_UNCOMPARED));
 	REQUIRE(COUNT(STALLED, REJECTED) + COUNT(LED, LED) == 0);
 	REQUIRE(f->is_overdue || COUNT(CLOSED, UNREACHABLE) == 0);
-	REQUIRE(f->archived_index <= own->last_index);
+	REQUIRE(covers_archive(f, own));
 	for (f->own = 0; f->own < f->listed; f->own++)
 	{
 		const PeerFacts *other = &f->peers[f->own];
@@ -220,7 +239,10 @@ follow_force_advice(StartFacts *f, StartDecision d)
 		REQUIRE(start_decide(f).action == START_FORCE);
 	}
 	else if (d.reason == REASON_FORCE_ARCHIVE || d.reason == REASON_ARCHIVE_NEWEST)
+	{
+		REQUIRE(!covers_archive(f, &f->peers[start_newest(f)]));
 		*f = (StartFacts){.restores = true, .archive = ARCHIVE_RESTORABLE};
+	}
 	else
 		return false;
 	return true;

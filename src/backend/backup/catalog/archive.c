@@ -10,8 +10,9 @@
 
 #include "archive_int.h"
 #include "etcdformat/bolt/schema.h"
+#include "storage_int.h"
 
-/* So many of the last files are tried to find the revision at which a history ends. */
+/* So many of the last files are tried to find the revision or term at which a history ends. */
 #define END_FILES_MAX 4
 #define NOT_LATEST "this may not be the latest state: "
 
@@ -237,6 +238,54 @@ read_history_end(Archive *archive)
 	archive_close_backup(archive);
 	archive->highest_revision = Max(archive->highest_revision, revision);
 	return cluster_id;
+}
+
+uint64_t
+archive_peek_term(Archive *archive, const ArchivedFile *file)
+{
+	char name[PART_NAME_BYTES];
+	PartHeader header;
+	uint64_t term = 0;
+
+	if (file->is_backup)
+	{
+		if (archive_peek_backup(archive, file))
+			term = meta_number(&archive->backup.bolt, SCHEMA_META_TERM, 0);
+		archive_close_backup(archive);
+	}
+	/* A listing without details has no size to validate the header against. */
+	else if (archive_read(archive, archived_name(file, name), 0, sizeof(header), &header) ==
+				 RUSD_OK &&
+			 part_validate_header(&header, sizeof(header) + header.records_bytes) == NULL)
+		term = term_untagged(header.last_term);
+	return term;
+}
+
+bool
+archive_find_end(Storage *storage, const char *directory, const ArchivedFiles *listed,
+				 LogPosition *end)
+{
+	Archive archive = {.catalog = &(Catalog){.storage = storage}};
+	LogPosition known = {0};
+
+	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
+	/* A part may end after a file that follows it, and the last one may be an unfinished upload. */
+	for (uint32_t i = listed->count, failures = 0; i > 0 && failures < END_FILES_MAX; i--)
+	{
+		const ArchivedFile *file = &listed->files[i - 1];
+		uint64_t term;
+
+		if (file->last_index <= known.index)
+			continue;
+		term = archive_peek_term(&archive, file);
+		if (term != 0)
+			known = (LogPosition){term, file->last_index};
+		failures += term == 0;
+	}
+	*end = (LogPosition){known.term, listed->last_index};
+	return known.index == end->index ||
+		   storage_fail(storage, "the file with entry %" PRIu64 " is corrupt or unreadable",
+						end->index);
 }
 
 static Status

@@ -47,7 +47,9 @@ extern Status archive_read(Archive *archive, const char *name, uint64_t offset, 
 extern Status archive_read_part(Archive *archive, const ArchivedFile *file, bool is_whole,
 								PartHeader **part);
 
-/* backupfile.c.  Returns a backup's revision without verifying the file, or 0. */
+/* backupfile.c.  Opens archive->backup without verifying the file. */
+extern bool archive_peek_backup(Archive *archive, const ArchivedFile *file);
+/* Returns a backup's revision without verifying the file, or 0. */
 extern int64_t archive_peek_revision(Archive *archive, const ArchivedFile *file);
 extern void archive_close_backup(Archive *archive);
 

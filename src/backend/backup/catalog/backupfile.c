@@ -143,10 +143,16 @@ backup_examine(BackupFile *backup)
 	return status;
 }
 
+bool
+archive_peek_backup(Archive *archive, const ArchivedFile *file)
+{
+	return backup_reserve(archive, file) == RUSD_OK && backup_examine(&archive->backup) == RUSD_OK;
+}
+
 int64_t
 archive_peek_revision(Archive *archive, const ArchivedFile *file)
 {
-	if (backup_reserve(archive, file) != RUSD_OK || backup_examine(&archive->backup) != RUSD_OK)
+	if (!archive_peek_backup(archive, file))
 		return 0;
 	return (int64_t) schema_newest_revision(&archive->backup.bolt);
 }

@@ -448,28 +448,29 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 	catalog_free(&catalog);
 }
 
-/* Sets reply->last_index, as described for recover_archived_index(). */
+/* Sets reply->end, as described for recover_archived_end(). */
 static bool
 recover_compare(const Catalog *catalog, ArchiveReply *reply)
 {
-	bool good = true, is_reached = false;
-	uint64_t own_index = 0;
+	bool good = true, is_reached = false, is_own_read = true;
+	LogPosition own = {0};
 
 	for (uint32_t i = 0; i < catalog->history_count && reply->history_id != 0 && good; i++)
 	{
-		bool is_own = catalog->histories[i].id == reply->history_id, has_backup = false;
-		ArchivedFiles listed = {.count = 0};
+		const char *name = catalog->histories[i].name;
+		bool is_own = catalog->histories[i].id == reply->history_id, has_backup;
+		ArchivedFiles listed = {.prefers_newest = true};
 
 		is_reached |= is_own;
-		good = !is_reached || archived_list(catalog->storage, catalog->histories[i].name, &listed);
-		for (uint32_t k = 0; k < listed.count; k++)
-			has_backup |= listed.files[k].is_backup;
-		own_index = is_own && has_backup ? listed.last_index : own_index;
+		good = !is_reached || archived_list(catalog->storage, name, &listed);
+		has_backup = listed.count > listed.part_count;
+		if (is_own && has_backup)
+			is_own_read = archive_find_end(catalog->storage, name, &listed, &own);
 		if (has_backup || (is_own && listed.is_chosen))
-			reply->last_index = is_own ? own_index : UINT64_MAX;
+			reply->end = is_own ? own : (LogPosition){UINT64_MAX, UINT64_MAX};
 		free(listed.files);
 	}
-	return good;
+	return good && is_own_read;
 }
 
 /* Leaves the reply alone if --archive-dir has no backup or WAL part. */
@@ -477,7 +478,7 @@ static void
 archive_dir_look(ArchiveReply *reply)
 {
 	Storage storage = storage_directory(config.archive_dir);
-	ArchivedFiles backups = {.from_index = UINT64_MAX};
+	ArchivedFiles listed = {.prefers_newest = true};
 	char owner[PATH_MAX];
 
 	if (*config.archive_dir == '\0' || (access(config.archive_dir, F_OK) != 0 && errno == ENOENT))
@@ -485,7 +486,7 @@ archive_dir_look(ArchiveReply *reply)
 	storage.skips_details = true;
 	(void) snprintf(owner, sizeof(owner), "%s/history-%016" PRIx64, config.archive_dir,
 					reply->history_id);
-	if (!archived_list(&storage, "", &backups))
+	if (!archived_list(&storage, "", &listed))
 	{
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(
@@ -493,14 +494,18 @@ archive_dir_look(ArchiveReply *reply)
 			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
 			storage.message);
 	}
-	else if (backups.count > 0 || backups.last_index != 0)
-		*reply = (ArchiveReply){
-			.state = ARCHIVE_OCCUPIED,
-			.history_id = reply->history_id,
-			.last_index = backups.count > 0 && access(owner, F_OK) == 0 ? backups.last_index : 0,
-			.text = "--archive-dir has backups or WAL of an earlier cluster, which "
-					"rusdctl snapshot restore --archive can restore"};
-	free(backups.files);
+	else if (listed.count > 0)
+	{
+		*reply =
+			(ArchiveReply){.state = ARCHIVE_OCCUPIED,
+						   .history_id = reply->history_id,
+						   .text = "--archive-dir has backups or WAL of an earlier cluster, which "
+								   "rusdctl snapshot restore --archive can restore"};
+		if (listed.count > listed.part_count && access(owner, F_OK) == 0 &&
+			!archive_find_end(&storage, "", &listed, &reply->end))
+			recover_report_unreadable("--archive-dir", &storage, reply);
+	}
+	free(listed.files);
 }
 
 static void
@@ -551,14 +556,14 @@ recover_handle(const ArchiveRequest *request, ArchiveReply *reply)
 }
 
 bool
-recover_archived_index(uint64_t history_id, uint64_t *index)
+recover_archived_end(uint64_t history_id, LogPosition *end)
 {
 	ArchiveReply reply = {.history_id = history_id};
 	pid_t parent = getpid(), pid;
 	int ends[2];
 	bool is_read;
 
-	*index = 0;
+	*end = (LogPosition){0};
 	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
 		return true;
 	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
@@ -583,6 +588,6 @@ recover_archived_index(uint64_t history_id, uint64_t *index)
 		log_warn("could not check whether the archive has later writes than this member",
 				 LOG_TEXT("error", reply.text[0] != '\0' ? reply.text : "timed out"));
 	close(ends[0]);
-	*index = reply.last_index;
+	*end = reply.end;
 	return is_read;
 }

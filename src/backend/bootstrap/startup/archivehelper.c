@@ -139,7 +139,7 @@ archive_helper_look(Candidate *candidate, bool waits)
 		newest == START_NO_PEER)
 		reply.state = ARCHIVE_FAULTY;
 	candidate->facts.archive = reply.state;
-	candidate->facts.archived_index = reply.last_index;
+	candidate->facts.archived = reply.end;
 	memcpy(candidate->archive_detail, reply.text, sizeof(reply.text));
 }
 

@@ -79,6 +79,16 @@ log_is_newer(const PeerFacts *a, const PeerFacts *b)
 						  (LogPosition){b->last_term, b->last_index}) > 0;
 }
 
+static bool
+archive_is_ahead(const StartFacts *f, const PeerFacts *peer)
+{
+	LogPosition last = {term_untagged(peer->last_term), peer->last_index};
+
+	if (FAULT(auto_archive_by_index))
+		return f->archived.index > last.index;
+	return logpos_lacks(last, f->archived);
+}
+
 /* The order is total, so only one member acts if all are forced at once. */
 int
 start_newest(const StartFacts *f)
@@ -187,10 +197,10 @@ decide_auto(const StartFacts *f)
 		PEER_RULE(listed_in(f, PRESENT), SILENT);
 		if (f->archive == ARCHIVE_UNREAD)
 			return DECISION(COMPARING, newest);
-		if (f->archive == ARCHIVE_FAULTY && f->archived_index == 0)
-			return DECISION(NOT_COMPARED, newest);
-		return f->archived_index > f->peers[newest].last_index ? DECISION(ARCHIVE_NEWEST, newest)
-															   : DECISION(NO_LEADER, newest);
+		if (archive_is_ahead(f, &f->peers[newest]))
+			return DECISION(ARCHIVE_NEWEST, newest);
+		return f->archive == ARCHIVE_FAULTY ? DECISION(NOT_COMPARED, newest)
+											: DECISION(NO_LEADER, newest);
 	}
 	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
 	if (!FAULT(auto_removed_is_empty))
@@ -269,7 +279,7 @@ decide_force(const StartFacts *f)
 	PEER_RULE(listed_in(f, IS(REJECTED)), FORCE_REJECTED);
 	RULE(f->has_majority, FORCE_MAJORITY);
 	Check(newest != START_NO_PEER);
-	RULE(f->archived_index > f->peers[newest].last_index, FORCE_ARCHIVE);
+	RULE(archive_is_ahead(f, &f->peers[newest]), FORCE_ARCHIVE);
 	if (newest != f->own)
 		return log_is_newer(&f->peers[newest], &f->peers[f->own]) ? DECISION(FORCE_BEHIND, newest)
 																  : DECISION(FORCE_TIE, newest);

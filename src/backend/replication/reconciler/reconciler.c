@@ -409,7 +409,7 @@ read_initial_list(void)
 }
 
 does_not_return void
-reconciler_main(bool (*archived_index)(uint64_t history_id, uint64_t *index))
+reconciler_main(bool (*archived_end)(uint64_t history_id, LogPosition *end))
 {
 	Reconciler *reconciler = LARGE_STATIC(Reconciler);
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
@@ -425,7 +425,7 @@ reconciler_main(bool (*archived_index)(uint64_t history_id, uint64_t *index))
 	check->facts.is_ordered = order_is_fresh(my_fs, FORCE_FILE);
 	has_request = has_request && force_read_own(check);
 	/* The sandbox cannot run rclone. */
-	if (has_request && !archived_index(check->own.history_id, &check->facts.archived_index))
+	if (has_request && !archived_end(check->own.history_id, &check->facts.archived))
 		check->facts.archive = ARCHIVE_FAULTY;
 	confine(CONFINE_RECONCILER);
 	proposal_writer_init(&writer, my_shm, my_slot);

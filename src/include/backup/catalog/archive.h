@@ -11,6 +11,7 @@
 #define CATALOG_ARCHIVE_H
 
 #include "backup/catalog/catalog.h"
+#include "base/format/logposition.h"
 #include "etcdformat/bolt/read.h"
 
 #define ARCHIVE_MESSAGE_BYTES 512
@@ -92,6 +93,14 @@ extern Status archive_open_history(Archive *archive, uint64_t history_id);
 /* After a replay has met an unreadable part, warns and moves to a later backup if there is one. */
 extern bool archive_skip_unreadable(Archive *archive);
 extern void archive_close(Archive *archive);
+/* Reads the election term of a file's last entry, without verifying the whole file.  0: unreadable. */
+extern uint64_t archive_peek_term(Archive *archive, const ArchivedFile *file);
+/*
+ * Finds the last entry in a listing with `prefers_newest`, and its election term.  After a failure,
+ * storage->message says why, and the term is a lower bound.
+ */
+extern bool archive_find_end(Storage *storage, const char *directory, const ArchivedFiles *listed,
+							 LogPosition *end);
 
 /* ---- replay.c ---- */
 

@@ -12,9 +12,10 @@
 /* The ArchiveHandler for startup_main().  It blocks for as long as the request takes. */
 extern void recover_handle(const ArchiveRequest *request, ArchiveReply *reply);
 /*
- * Finds the last archived index of a history that has a backup, UINT64_MAX if a later history has
- * one, or else 0.  Warns and returns false if the archive cannot be read in time.
+ * Finds the last archived entry of a history that has a backup, the highest possible position if a
+ * later history has one, or else 0.  Warns and returns false if the archive cannot be read in time;
+ * *end is then a lower bound.
  */
-extern bool recover_archived_index(uint64_t history_id, uint64_t *index);
+extern bool recover_archived_end(uint64_t history_id, LogPosition *end);
 
 #endif /* RESTORE_RECOVER_H */

@@ -28,4 +28,14 @@ logpos_compare(LogPosition a, LogPosition b)
 	return (a.index > b.index) - (a.index < b.index);
 }
 
+/*
+ * Does the last entry of a Raft log prove that it lacks a committed entry?  A shorter log lacks it
+ * even with a later term, which it can reach after a rollback or in a forced cluster.
+ */
+static inline bool
+logpos_lacks(LogPosition last, LogPosition committed)
+{
+	return logpos_compare(last, committed) < 0 || last.index < committed.index;
+}
+
 #endif /* FORMAT_LOGPOSITION_H */

@@ -34,7 +34,7 @@ typedef struct ArchiveReply
 {
 	ArchiveState state;
 	uint64_t history_id; /* as requested */
-	uint64_t last_index; /* of that history */
+	LogPosition end;     /* of that history; see recover_archived_end() */
 	uint64_t due_ns;     /* when the wait for the owner ends, by the monotonic clock; or 0 */
 	char text[504];      /* the detail for a message */
 } ArchiveReply;

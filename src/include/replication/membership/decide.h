@@ -114,7 +114,7 @@ typedef struct StartFacts
 	bool is_only_voter;
 
 	ArchiveState archive;
-	uint64_t archived_index; /* where it ends in the history of start_newest(); 0 if unknown */
+	LogPosition archived; /* its end in the history of start_newest(), untagged; 0 if unknown */
 
 	LeaderCall call;
 	bool has_rival;    /* a history other than the leader's is in reach */

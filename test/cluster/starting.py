@@ -292,6 +292,8 @@ def test_deposed_leader_is_behind_the_archive(site, flag):  # noqa: F811
         path.unlink()
     backup.rename(history / ("%016x.db" % index))
     is_refused()
+    pods.must("salvage", "--data-dir", deposed.data, "--archive", str(history), "--accept-data-loss", str(backup))
+    assert b"key-later" in content(backup) and b"unanswered" not in content(backup)
 
 
 def test_hanging_archive_does_not_prevent_forcing(site):  # noqa: F811

@@ -270,6 +270,10 @@ choose_newest_tail(Journal *journal)
 		if (logpos_compare(end, newest) > 0)
 			newest = end;
 	}
+	/* A backup from a later term has replaced the tail, which must not be replayed on top of it. */
+	if (journal->backup.index > journal->committed &&
+		journal->backup.term > term_untagged(newest.term))
+		return;
 	choose_entry(journal, newest.index, newest.term);
 }
 

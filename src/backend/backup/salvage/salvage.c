@@ -166,6 +166,7 @@ static Status
 open_archive(Salvage *salvage)
 {
 	Archive *archive = salvage->archive = salvage->plan->archive;
+	const ArchivedFile *backup;
 	uint64_t history_id = 0;
 	RootHistory lineage;
 
@@ -179,6 +180,10 @@ open_archive(Salvage *salvage)
 	if (archive->is_older_history)
 		report_finding((Finding){.kind = FINDING_NOTE, .file = archive->location},
 					   "the data belongs to this older history: later histories are left out");
+	backup = archived_newest_backup(&archive->listed);
+	if (backup != NULL)
+		salvage->journal.backup =
+			(LogPosition){archive_peek_term(archive, backup), backup->last_index};
 	return RUSD_OK;
 }
 

@@ -61,6 +61,7 @@ typedef struct Journal
 	RaftConfiguration configuration;
 	Voter voters[DIRECTORIES_MAX];
 	uint32_t voter_count;
+	LogPosition backup; /* of the newest archived backup, untagged; 0 if unknown */
 	/* The results of journal_decide(). */
 	uint64_t committed;    /* the highest index that is known to be committed */
 	uint64_t acknowledged; /* the highest that may have been */

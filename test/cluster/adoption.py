@@ -130,7 +130,8 @@ def test_members_removed_by_prestop_hook(program, etcd, ctl, tmp_path):
             all_serve(pods, {b"first", b"last"})
 
 
-def test_removed_members_with_newer_data(program, etcd, tmp_path):
+@pytest.mark.parametrize("newer", ["index", "term"])
+def test_removed_members_with_newer_data(program, etcd, tmp_path, newer):
     """One member was forced to be a cluster of its own, and the other two have continued."""
     with Cluster(etcd, 3, election_ms=ELECTION_MS) as old:
         a, b, c = old.members.values()
@@ -138,11 +139,15 @@ def test_removed_members_with_newer_data(program, etcd, tmp_path):
         put(a, b"first")
         a.stop()
         put(b, *(b"k%d" % i for i in range(30)))
+        if newer == "term":
+            for m in b, c, b, c:
+                old.lead(m.name)
+            put(b, b"later")
         b.stop()
         c.stop()
         a.flags += ["--force-new-cluster"]
         a.start()
-        put(a, b"forced")
+        put(a, *[b"forced"] * (60 if newer == "term" else 1))
         a.stop()
         with new_chart(program, [a, b, c], tmp_path) as pods:
             launch(*pods)

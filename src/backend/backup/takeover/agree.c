@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/format/logposition.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -52,7 +53,7 @@ typedef struct ReportCollector
 	TakeoverCopy own;
 	TakeoverCopy copies[CONFIG_MEMBERS_MAX]; /* member_id is 0 for a member that has not reported */
 	bool has_responded[CONFIG_MEMBERS_MAX];
-	uint64_t removed_applied; /* the highest applied index of the members that etcd has removed */
+	LogPosition removed; /* the highest last term and applied index of etcd's removed members */
 	bool is_incomplete;
 	char logged[COPIES_TEXT_BYTES]; /* the last comparison result that was logged */
 	char reason[WAITING_REASON_BYTES];
@@ -280,7 +281,8 @@ check_removed(ReportCollector *collector, const EtcdMember *address, const Probe
 			 numbers_decode(text, &report, sizeof(report)) == NULL)
 		note_wait(collector, address, REASON_TAKEOVER_LISTS_DIFFER, "");
 	else
-		collector->removed_applied = Max(collector->removed_applied, report.applied);
+		collector->removed = (LogPosition){Max(collector->removed.term, report.last_term),
+										   Max(collector->removed.index, report.applied)};
 }
 
 /* [takeover-7] Finds out which of etcd's members, if any, runs at a listed address. */
@@ -339,7 +341,7 @@ static void
 begin_round(ReportCollector *collector)
 {
 	*collector->located = collector->etcd->members;
-	collector->removed_applied = 0;
+	collector->removed = (LogPosition){0};
 	collector->is_incomplete = false;
 	for (uint32_t i = 0; i < collector->located->count; i++)
 	{
@@ -360,7 +362,7 @@ gather_reports(ReportCollector *collector, Decision *decision)
 {
 	const DeclaredList *list = collector->addresses.list;
 	Round round = ROUND_INCOMPLETE;
-	uint64_t last_index = 0;
+	LogPosition newest = {0};
 
 	begin_round(collector);
 	for (uint32_t i = 0; list != NULL && i < list->count && round == ROUND_INCOMPLETE; i++)
@@ -368,15 +370,20 @@ gather_reports(ReportCollector *collector, Decision *decision)
 			round = probe_listed(collector, &list->members[i], decision);
 	for (uint32_t i = 0; i < collector->located->count && round == ROUND_INCOMPLETE; i++)
 	{
+		const TakeoverReport *report = &collector->copies[i].report;
+		LogPosition last;
+
 		if (!collector->has_responded[i])
 			round = probe_recorded(collector, i, decision);
-		last_index = Max(last_index, collector->copies[i].report.last_index);
+		last = (LogPosition){report->last_term, report->last_index};
+		if (logpos_compare(last, newest) > 0)
+			newest = last;
 	}
 	if (round != ROUND_INCOMPLETE)
 		return round;
 	round = check_conflicts(collector);
 	/* After etcd's --force-new-cluster, the removed members may have continued on their own. */
-	if (round != ROUND_COMPLETE || collector->removed_applied <= last_index)
+	if (round != ROUND_COMPLETE || !logpos_lacks(newest, collector->removed))
 		return round;
 	note_wait(collector, NULL, REASON_TAKEOVER_REMOVED_NEWER, "");
 	return ROUND_INCOMPLETE;

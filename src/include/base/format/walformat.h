@@ -20,6 +20,8 @@
 #ifndef FORMAT_WALFORMAT_H
 #define FORMAT_WALFORMAT_H
 
+#include "base/format/logposition.h"
+
 #define WAL_SECTOR 512
 #define WAL_HEADER_BYTES 4096
 #define WAL_OPENING_OFFSET 2048
@@ -118,11 +120,11 @@ typedef struct VoteFloor
 /* As an index: every entry of the floor's term. */
 #define VOTE_FLOOR_INFINITE UINT64_MAX
 
-/* The order of Raft 3.6.1: by term, then by index. */
 static inline bool
 vote_floor_is_below(VoteFloor floor, VoteFloor other)
 {
-	return floor.term != other.term ? floor.term < other.term : floor.index < other.index;
+	return logpos_compare((LogPosition){floor.term, floor.index},
+						  (LogPosition){other.term, other.index}) < 0;
 }
 
 #define WAL_HEADER_OPENING 1 /* flag of the opening header; the prepared header has no flags */

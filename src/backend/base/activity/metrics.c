@@ -504,7 +504,11 @@ add_archive_timeout(MetricsPage *page)
 {
 	metrics_head(page, "rusd_archive_timeout_seconds", "gauge",
 				 "The value of --archive-timeout; 0 if this member does not archive.");
-	metrics_add(page, config_archives() ? (double) config.archive_timeout / 1e9 : 0,
+	/* Without a parsed configuration, the timeout is 0 and the texts are NULL. */
+	metrics_add(page,
+				config.archive_timeout != 0 && config_archives()
+					? (double) config.archive_timeout / 1e9
+					: 0,
 				"rusd_archive_timeout_seconds");
 }
 

@@ -328,14 +328,11 @@ a_pre_vote_changes_no_term(void **state)
 	assert_int_equal(message->log_term, 3);
 	assert_int_equal(message->commit_index, 9);
 	assert_int_equal(message->depends_on, 0);
-	/*
-	 * A majority has granted the pre-vote.  The election begins when the member's own vote is on
-	 * disk.
-	 */
+	/* A majority has granted the pre-vote.  The requests wait only for the entries [raft-30]. */
 	receive(&world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = B, .term = 4});
 	assert_int_equal(world.raft.role, ROLE_CANDIDATE);
 	assert_int_equal(world.update.records[0].hard_state.vote, ME);
-	assert_true(said(&world, MESSAGE_VOTE, A)->depends_on == RAFT_AFTER_TURN);
+	assert_true(said(&world, MESSAGE_VOTE, A)->depends_on == 4096);
 }
 
 /*

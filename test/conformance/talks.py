@@ -252,6 +252,8 @@ class Locks(Talk):
     def prepare(self) -> list[Step]:
         self.asked: list[tuple[str, int]] = []          # names of locks, and leases
         self.waiting: dict[str, Step] = {}              # how to join each call
+        self.campaigns: dict[str, tuple[str, int]] = {}
+        self.keyless: set[str] = set()                  # campaigns whose key may be deleted, so that their result differs (D35)
         return []
 
     def greet(self) -> list[Step]:
@@ -271,6 +273,8 @@ class Locks(Talk):
         method, value = self.pick(("Lock/Lock", {}), *[("Election/Campaign", {"value": self.pick("", "1", "2")})] * 2)
         revision, started = "rev%d" % lease, self.name("c")
         self.waiting[started] = {"join": started, "quiet": 0.01, **({"let": {revision: "leader.rev"}} if value else {})}
+        if value:
+            self.campaigns[started] = name, lease
         begin = self.pick(*[call("Lease/LeaseGrant", ID=lease, TTL=TTL)] * 20, call("KV/Range", key="a"))
         return [begin | {"let": {revision: "header.revision"}}, {"start": started, **call(method, name=name, lease=lease, **value)}]
 
@@ -282,15 +286,21 @@ class Locks(Talk):
         name, lease = self.pick(*self.asked)
         key = "%s/%x" % (name, lease)
         leader = {"name": self.pick(name, name, name, "x"), "key": key, "rev": self.pick(*["$rev%d" % lease] * 5, 0, 1), "lease": lease}
-        return [self.pick(call("Lock/Unlock", key=self.pick(key, key, key, name, "")), call("Election/Resign", leader=leader), call("Lease/LeaseRevoke", ID=lease),
-                          *[call("Election/Proclaim", leader=leader, value=self.pick("", "4", "5"))] * 2, call("Election/Proclaim"), call("Election/Resign"),
-                          call("Election/Leader", name=name), call("KV/Range", key="\0", range_end="\0", keys_only=True),
-                          call("KV/Put", key=self.pick(key, name + "/zz"), value="6", **self.maybe(0.5, lease=lease)),
-                          call("KV/DeleteRange", key=name + "/", range_end=name + "0"))]
+        steps = [self.pick(call("Lock/Unlock", key=self.pick(key, key, key, name, "")), call("Election/Resign", leader=leader), call("Lease/LeaseRevoke", ID=lease),
+                           *[call("Election/Proclaim", leader=leader, value=self.pick("", "4", "5"))] * 2, call("Election/Proclaim"), call("Election/Resign"),
+                           call("Election/Leader", name=name), call("KV/Range", key="\0", range_end="\0", keys_only=True),
+                           call("KV/Put", key=self.pick(key, name + "/zz"), value="6", **self.maybe(0.5, lease=lease)),
+                           call("KV/DeleteRange", key=name + "/", range_end=name + "0"))]
+        for started, (its_name, its_lease) in self.campaigns.items():
+            if (its_lease == lease and steps[0]["call"] in ("Lock/Unlock", "Election/Resign", "Lease/LeaseRevoke") or
+                    (its_name + "/").startswith(name + "/") and steps[0]["call"] == "KV/DeleteRange"):
+                self.keyless.add(started)
+        return steps
 
     def settle(self) -> list[Step]:
         """Who has got what by it, and what the others see."""
-        return [{"sleep": AT_ONCE}, *self.waiting.values(), *({"stream": stream, "recv": {"for": 0.02}} for stream in self.streams)]
+        joins = [step for started, step in self.waiting.items() if started not in self.keyless]
+        return [{"sleep": AT_ONCE}, *joins, *({"stream": stream, "recv": {"for": 0.02}} for stream in self.streams)]
 
     def leave(self) -> list[Step]:
         """The last one goes first, so that nobody gets what he waits for."""

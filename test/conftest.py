@@ -171,9 +171,8 @@ def directory(request, monkeypatch):
     os.environ.update(TMPDIR=path, RUSDCTL_COMMAND_TIMEOUT="%ds" % PATIENCE, RUSDCTL_DIAL_TIMEOUT="%ds" % PATIENCE)
     if request.node.get_closest_marker("dedicated"):
         os.environ.update(nodes.DEDICATED)
-    # A new member zero-fills three WAL segments, which is most of what a waiting test writes.  Tests with their own mounts depend on the size.
-    if request.config.pluginmanager.get_plugin("tiers").tiers_of(request.node) == {"slow"} and not any(map(request.node.get_closest_marker, ("alone", "busy", "default_wal"))):
-        os.environ.setdefault("RUSD_WAL_SEGMENT_SIZE", "4MiB")
+    if request.config.pluginmanager.get_plugin("tiers").tiers_of(request.node) == {"slow"} and not request.node.get_closest_marker("busy"):
+        monkeypatch.setattr(Node, "has_small_wal", True)
     monkeypatch.setattr(tempfile, "tempdir", path)
     monkeypatch.chdir(TOP)
     nodes.problems.clear()

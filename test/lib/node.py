@@ -176,6 +176,7 @@ class Node:
     (its own certificate is among the flags)."""
 
     client_host = "127.0.0.1"
+    has_small_wal = False       # see wal_environment()
 
     def __init__(self, program: str, flags: Iterable[str] = (), environment: dict[str, str] | None = None, directory: str | None = None,
                  start: bool = True, ports: Sequence[int] | None = None, tls: Tls | None = None) -> None:
@@ -236,7 +237,14 @@ class Node:
             argv = without(argv, "--initial-cluster")
         with open(self.logfile, "ab") as log:
             self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=dict(os.environ, **self.environment))
+                                            env={**os.environ, **self.wal_environment(argv), **self.environment})
+
+    def wal_environment(self, argv: list[str]) -> dict[str, str]:
+        """Zero-filling three WAL segments is most of what a waiting test writes.  Tests with their own sizes or file systems keep the default."""
+        if not self.has_small_wal or re.search("wal.segment|wal.buffers|max.request|config.file|prlimit|ulimit", str([argv, self.environment]), re.I):
+            return {}
+        with open("/proc/self/mounts") as mounts:
+            return {} if tempfile.gettempdir() in mounts.read() else {"RUSD_WAL_SEGMENT_SIZE": "4MiB"}
 
     def start(self, limit: float = SLOW_DISK) -> None:
         self.launch()

@@ -78,7 +78,7 @@ def test_leadership_leaves_an_mtu_black_hole(program):
 @pytest.mark.parametrize("fault", ["mtu", "disk"])
 def test_lagging_follower_ends_watches(program, fault):
     """It hears heartbeats.  With a hung disk, it still applies entries until its WAL buffers are full."""
-    with Testbed(program, ["--election-timeout=%d" % TIMERS_MS, "--wal-buffers=4MiB"]) as bed:
+    with Testbed(program, ["--election-timeout=%d" % TIMERS_MS, "--wal-buffers=8MiB"]) as bed:
         leader, follower, _ = start(bed)
         writer, client = Client(leader.endpoint).connect(), Client(follower.endpoint).connect()
         lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=3600)).ID
@@ -88,7 +88,7 @@ def test_lagging_follower_ends_watches(program, fault):
             bed.wan.impair(follower.address, mtu=1450)
         else:
             follower.disk.delay = PAUSED
-        for number in range(12):
+        for number in range(20):
             writer.put(b"bulk", noise(500_000, number))
         writer.put(b"key", b"value")
 

@@ -70,6 +70,17 @@ def end(command: Running, status: int = 0, complaint: str | None = None) -> None
     check((got, command.complaints) == (status, [complaint] if complaint else []), "ended with %s %s" % (got, command.complaints))
 
 
+def test_waiter_without_a_key_runs_nothing(cluster: Cluster, ctl: str, directory: str) -> None:
+    place = Place(cluster, ctl, ctl)
+    with place.lock("n", "--ttl=600") as holder, place.lock("n", "--ttl=600", "touch", directory + "/ran") as waiter:
+        for key in reversed(place.keys("n")):
+            place.call("KV/DeleteRange", "DeleteRangeRequest", key=key.encode())
+        assert (waiter.ended(), waiter.complaints) == (1, ["Error: session expired"])
+        assert not os.path.exists(directory + "/ran")
+        holder.process.send_signal(signal.SIGINT)
+        holder.ended()
+
+
 def test_one_at_a_time(place: Place) -> None:
     """A directory can be made once: a program that finds it there is not alone."""
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:

@@ -176,6 +176,17 @@ await_deletion(Claim *claim, const Mvccpb__KeyValue *kv)
 	}
 }
 
+/* If the key was deleted during the wait, the next client has the lock. */
+static void
+check_own_key(Claim *claim, int64_t created)
+{
+	Etcdserverpb__RangeRequest get = own_key(claim);
+	const Etcdserverpb__RangeResponse *reply = claim_ask(claim, &range_method, &get.base);
+
+	if (reply->n_kvs == 0 || reply->kvs[0]->create_revision != created)
+		claim_give_up(claim, EXIT_ERROR, "session expired");
+}
+
 static void
 await_turn(Claim *claim, const char *name, int64_t created)
 {
@@ -189,9 +200,10 @@ await_turn(Claim *claim, const char *name, int64_t created)
 
 		claim->revision = reply->header->revision;
 		if (reply->n_kvs == 0)
-			return;
+			break;
 		await_deletion(claim, reply->kvs[0]);
 	}
+	check_own_key(claim, created);
 }
 
 /*

@@ -243,6 +243,21 @@ the_last_voter_records_the_commit_first(void **state)
 }
 
 static void
+an_unhealthy_last_voter_still_leads(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lead_two(&world);
+	step(&world, removal_of(&world, A));
+	step(&world, APPENDED(13, 8000));
+	step(&world, (RaftEvent){.kind = RAFT_TICK, .is_ill = true});
+	assert_int_equal(world.raft.transfer_to, 0);
+	receive(&world, (RaftMessage){.kind = MESSAGE_TIMEOUT_NOW, .from = A, .term = 5});
+	assert_int_equal(world.raft.role, ROLE_CANDIDATE);
+}
+
+static void
 one_of_two_voters_never_commits_its_removal(void **state)
 {
 	World world = {0};
@@ -423,6 +438,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_last_voter_records_the_commit_first),
+		cmocka_unit_test(an_unhealthy_last_voter_still_leads),
 		cmocka_unit_test(one_of_two_voters_never_commits_its_removal),
 		cmocka_unit_test(a_change_is_in_use_when_it_is_committed),
 		cmocka_unit_test(the_ceiling_stops_at_a_change),

@@ -238,6 +238,8 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 		return;
 	if (raft_must_leave_commit(raft))
 		hand_to_last_voter(raft, update);
+	else if (raft_pending_shrink(raft) != NULL)
+		return; /* the other voter would have to hand leadership back */
 	else if (raft->is_ill || (is_stalled && others_have_better_disks(raft, tick->is_wal_full)))
 		(void) raft_transfer(raft, 0, update);
 	else if (is_stalled && FAULT(resigns_without_successor))

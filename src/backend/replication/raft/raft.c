@@ -97,12 +97,14 @@ raft_reads_are_local(const Raft *raft)
 
 /*
  * The other members may all lack an entry that only this one has.  Then they cannot win, and an ill
- * leader is better than none: it brings them the entry, and hands over.
+ * leader is better than none: it brings them the entry, and hands over.  Likewise, no other member can
+ * commit a change that leaves this one as the only voter [raft-29].
  */
 static bool
 may_campaign(const Raft *raft)
 {
 	bool is_last_resort =
+		(raft_pending_shrink(raft) != NULL && !raft_is_leaving(raft)) ||
 		raft->leaderless_ticks >= RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 
 	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) && !raft_floor_bars(raft) &&

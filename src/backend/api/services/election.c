@@ -12,6 +12,7 @@
 #include "api/services/services.h"
 #include "base/ipc/locks.h"
 #include "base/port/fault.h"
+#include "base/utils/log.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
 
@@ -440,7 +441,13 @@ take_away(RpcCall *call)
 	if (status == RUSD_OK)
 		status = find_again(&shared->snapshot, &place->own);
 	if (status == RUSD_OK && only_behind)
+	{
 		status = find_ahead(call, shared);
+		if (status == RUSD_NOT_FOUND && place->has_waited)
+			log_warn("a cancelled waiter holds the lock: unless its client has retried, it must "
+					 "unlock or revoke its lease",
+					 LOG_ID("lease-id", (uint64_t) place->lease));
+	}
 	if (status == RUSD_OK)
 	{
 		status = client_delete_if(call, &place->own, only_behind ? &place->ahead : NULL);

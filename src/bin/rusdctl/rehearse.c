@@ -197,7 +197,7 @@ report_lag(const Archive *archive, int64_t due)
 	const char *lag = ctl_printf("the archive ends at revision %" PRId64
 								 ", but the cluster had revision %" PRId64 " at the start",
 								 archive->revision, live.revision);
-	const char *advice = "set --archive-wait above the server's --archive-timeout";
+	const char *advice = "set --archive-wait to 30s more than the server's --archive-timeout";
 
 	if (archive->revision < due)
 		ctl_fail(EXIT_ERROR,

@@ -279,8 +279,8 @@ choose_filter(void)
 		ctl_fail(EXIT_BAD_ARGS, "%s cannot be used with --prefix",
 				 uses_key ? "--key" : "--exact-key");
 	if (uses_key && stat(listing.key, &about) == 0 && S_ISREG(about.st_mode))
-		ctl_complain("Warning: --key names a file, but has no --cert: listing only the changes of "
-					 "the key \"%s\" (use --exact-key for a filter)",
+		ctl_complain("Warning: --key names a file, but is used as a filter: listing only the "
+					 "changes of \"%s\"; use --exact-key for a filter, and --key only with --cert",
 					 listing.key);
 	listing.is_prefix = changes_prefix != NULL;
 	if (listing.is_prefix)

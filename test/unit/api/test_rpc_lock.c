@@ -676,16 +676,16 @@ static void
 test_retries_with_the_same_lease(void **state)
 {
 	Retrier retriers[RETRIERS] = {{0}};
-	int acquired = 0;
+	int acquired = 0, holders = 0;
 
 	(void) state;
 	for (int64_t lease = 1; lease <= RETRIERS; lease++)
 		grant(lease);
-	for (int step = 0; step < 20000; step++)
+	for (int step = 0; step < 20000 && holders <= 1; step++)
 	{
 		uint64_t chosen = random_below(fixture, RETRIERS + 2);
-		int holders = 0;
 
+		holders = 0;
 		if (chosen < RETRIERS)
 			retry_at_random(&retriers[chosen], (int64_t) chosen + 1);
 		else if (chosen == RETRIERS)
@@ -702,15 +702,15 @@ test_retries_with_the_same_lease(void **state)
 			}
 			holders += r->holds;
 		}
-		assert_in_range(holders, 0, 1);
 	}
-	assert_true(acquired > 100);
 	for (Retrier *r = retriers; r < retriers + RETRIERS; r++)
 	{
 		end_if_open(&r->call);
 		end_if_open(&r->abandoned);
 	}
 	settle();
+	assert_in_range(holders, 0, 1);
+	assert_true(acquired > 100);
 }
 
 int

@@ -501,8 +501,12 @@ logcheck_started(World *world, Member *member)
 	const NodeRecovered *found = member->shm->recovered;
 	MemberLog *log = &member->log;
 
-	/* After corruption, the checkpoint may be older than the last snapshot or than a new WAL. */
-	if (found->log_begin.position >= log->begin.position || !member->volume.is_corrupt)
+	/*
+	 * After corruption, the checkpoint may be older than the last snapshot or than a new WAL.  Without
+	 * a control record, recovery may also start at index 0 after it has used a later segment.
+	 */
+	if ((found->log_begin.position >= log->begin.position && found->log_begin.index > 0) ||
+		!member->volume.is_corrupt)
 		logcheck_installed(world, member, &found->log_begin, 0);
 	repair_take_new_wal(member);
 	if (member->volume.forced_from != 0)
@@ -532,6 +536,11 @@ logcheck_started(World *world, Member *member)
 	if (member->history->is_replaying)
 		finish_forced(world, member);
 	member->volume.kept_index = log->committed_index;
+	/* A crash may have hidden that a repair has installed an entry from the middle of a batch. */
+	if (member->volume.is_corrupt && found->applied_index > log->committed_index &&
+		found->applied_index <= member->history->check.count &&
+		member->history->check.entries[found->applied_index - 1].term == found->applied_term)
+		member->volume.repaired_index = found->applied_index;
 	repair_check_start(member);
 	if (wal_is_only_voter(found))
 		member_takes_part(member);

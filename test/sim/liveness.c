@@ -143,6 +143,10 @@ disable_member(Member *member)
 	World *world = member->world;
 	SimEventKind fault = faults[sim_below(&world->chaos, lengthof(faults))];
 
+	/* Otherwise two members would seldom race for the witness's vote. */
+	if (count_members(world->liveness.core) == 1 && world->witness.is_there &&
+		world->options.seed % 2 == 1)
+		fault = SIM_STAYS_ISOLATED;
 	sim_tell(world, member, fault, 0, 0);
 	if (fault == SIM_STAYS_DOWN)
 	{

@@ -63,7 +63,7 @@ silence_max(const Member *member, const Member *leader)
 	const World *world = member->world;
 	bool has_lost = leader->control.holds_witness && leader->control.voters_count == 3 &&
 					member->control.leader_id == 0 && member->paused_until < world->now &&
-					world->liveness.sync_ns == SIM_MS &&
+					world->liveness.sync_ns <= 200 * SIM_MS &&
 					world->links[leader->number][member->number].blocked > 0;
 
 	return has_lost ? LOSER_MAX_NS : SILENCE_MAX_NS;

@@ -19,7 +19,6 @@ run_choose(int argc, char **argv)
 {
 	Storage storage = storage_remote(remote_archive_program, remote_archive);
 	CatalogHistory named, found;
-	Catalog catalog;
 	uint64_t token;
 
 	if (argc != 1 || remote_archive == NULL || !catalog_parse_history(argv[0], &named, &token))
@@ -27,16 +26,8 @@ run_choose(int argc, char **argv)
 								"history as the server log names it: SEQUENCE-TOKEN-HISTORY");
 	/* If it is ignored, the kernel discards the exit status of children. */
 	(void) signal(SIGCHLD, SIG_DFL);
-	if (!catalog_read_by_digest(&catalog, &storage, token))
-		ctl_fail(EXIT_ERROR, "could not read --archive-remote: %s", storage.message);
-	/* A member whose directory was removed names the one that it would create. */
-	if (catalog.history_count == 0 ||
-		(!catalog_find(&catalog, named.id, &found) && found.sequence != named.sequence))
-		ctl_fail(EXIT_ERROR, "--archive-remote has no history %s", named.name);
-	found = catalog_next_history(&catalog, named.id);
-	catalog_free(&catalog);
-	if (!storage_touch(&storage, found.name, ARCHIVE_CHOSEN))
-		ctl_fail(EXIT_ERROR, "could not write to --archive-remote: %s", storage.message);
+	if (!catalog_choose(&storage, argv[0], &found))
+		ctl_fail(EXIT_ERROR, "could not choose a history in --archive-remote: %s", storage.message);
 	printf("The history continues in %s; its members notice that within a minute\n", found.name);
 	return 0;
 }

@@ -8,7 +8,7 @@
 
 #include <sys/wait.h>
 
-#include "../../../src/backend/backup/archiver/archiver_int.h"
+#include "../../../src/backend/backup/archiver/lanes_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/node_fixture.h"
 #include "base/format/entry.h"
@@ -226,23 +226,28 @@ a_stop_ends_the_part(void **state)
 static void
 a_copy_that_hangs_is_given_up(void **state)
 {
-	Pair *pair = *state;
-	Node *node = &pair->source;
-	Sending sending = {.job = SEND_PARTS};
+	Archiver archiver = {
+		.settings = {.kind = &archive_kinds[ARCHIVE_BY_COMMAND], .keep_bytes = UINT64_MAX},
+		.facts.queue = {.oldest = "part", .part_count = 1, .bytes = 64000000}};
+	const Job *job = &archiver.lanes[LANE_MAIN];
+	ArchiveView view;
 	int ended;
 	pid_t pid;
 
-	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
-	my_shm = node->shm;
+	(void) state;
 	my_folder = "/"; /* where the command runs */
 	config.archive_command = "exec sleep 1000";
-	sending_begin(&sending, (Destination){.view = &(ArchiveView){.pause_ns = 0}},
-				  &(ArchiveQueue){.bytes = 64000000}, 0);
-	pid = sending.pid;
-	assert_int_equal(sending_poll(&sending, UINT64_C(1239000000000)), SEND_RUNNING);
-	assert_int_equal(sending_poll(&sending, UINT64_C(1241000000000)), SEND_FAILED);
-	assert_int_equal(sending.failures, 1);
-	assert_int_equal(sending.pid, 0);
+	assert_int_equal(lanes_next(&archiver).kind, ACTION_START);
+	pid = sending_begin(job, lanes_describe(&archiver, LANE_MAIN, &view));
+	assert_int_equal(sending_poll(pid, job, &(bool){false}), SEND_RUNNING);
+	archiver.facts.now_ns = 1239 * NS_PER_S;
+	assert_int_equal(lanes_next(&archiver).kind, ACTION_WAIT);
+	archiver.facts.now_ns = 1241 * NS_PER_S;
+	assert_int_equal(lanes_next(&archiver).kind, ACTION_TIMEOUT);
+	sending_stop(pid);
+	lanes_finish(&archiver, LANE_MAIN, SEND_FAILED, NULL);
+	assert_int_equal(job->failures, 1);
+	assert_false(job->is_running);
 	assert_int_equal(waitpid(pid, &ended, 0), pid);
 	assert_true(WIFSIGNALED(ended));
 }

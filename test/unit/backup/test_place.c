@@ -30,6 +30,7 @@ static char own_name[PART_NAME_BYTES];
 
 static HistoryIdentity own_identity;
 static char archive[64];
+static ArchiveSettings own_settings;
 static Destination own_place;
 static ArchiveView own_view;
 static MemberPosition own_position;
@@ -88,14 +89,15 @@ set_up(void **state)
 	own_identity = (HistoryIdentity){.history.id = 3, .is_member = true};
 	own_view = (ArchiveView){.pause_ns = 0};
 	own_position = (MemberPosition){.applied = {2 * OWN_INDEX, 5}};
-	own_place = (Destination){.storage = storage_directory(archive),
-							  .view = &own_view,
-							  .staging = directory,
-							  .cluster_id = 1,
-							  .read_identity = read_identity,
-							  .read_position = read_position,
-							  .replay_bytes_max = UINT64_MAX,
-							  .interval_ns = 24 * HOUR * NS_PER_S};
+	own_settings = (ArchiveSettings){.kind = &archive_kinds[ARCHIVE_TO_DIRECTORY],
+									 .staging = storage_directory(directory),
+									 .cluster_id = 1,
+									 .read_identity = read_identity,
+									 .read_position = read_position,
+									 .quota_bytes = UINT64_MAX,
+									 .interval_ns = 24 * HOUR * NS_PER_S};
+	own_place = (Destination){
+		.settings = &own_settings, .storage = storage_directory(archive), .view = &own_view};
 	own_place.storage.writer_id = 2;
 	memcpy(strchr(directory, '.') + 1, "XXXXXX", 6);
 	if (mkdtemp(directory) == NULL || mkdir(path_of(""), 0700) != 0)
@@ -126,7 +128,8 @@ copy_backup(bool is_wanted)
 {
 	own_place.is_wanted = is_wanted;
 	own_place.file = own_name;
-	return destination_copy_backup(&own_place, OWN_INDEX) == SEND_DONE;
+	return destination_run(&own_place, &(Job){.kind = SEND_BACKUP,
+											  .files = {{.last_index = OWN_INDEX}}}) == SEND_DONE;
 }
 
 typedef struct Case
@@ -257,7 +260,7 @@ oldest_after_expiry(uint32_t keep, const int *ages, void (*spoil)(void))
 	if (spoil != NULL)
 		spoil();
 	make_file(own_path, 0);
-	own_place.keep = keep;
+	own_settings.keep = keep;
 	assert_true(copy_backup(true));
 	assert_int_equal(unlink(path_of(own_name)), 0);
 	for (; count > 0; count--)
@@ -326,11 +329,13 @@ copy_part(uint64_t first, uint64_t last, uint64_t fork)
 
 	part_name(name, first, last);
 	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
-	write_part(path, part_make_behind(own_place.cluster_id, first, last, fork, 0));
+	write_part(path, part_make_behind(own_settings.cluster_id, first, last, fork, 0));
 	own_place.file = name;
 	own_place.sent_index = first - 1;
-	result = destination_copy_parts(&own_place,
-									&(ArchivedFile){.first_index = first, .last_index = last}, 1);
+	result =
+		destination_run(&own_place, &(Job){.kind = SEND_PARTS,
+										   .files = {{.first_index = first, .last_index = last}},
+										   .file_count = 1});
 	own_place.sent_index = last;
 	assert_int_equal(unlink(path), 0);
 	return result;
@@ -340,7 +345,7 @@ static bool
 has_gap(void)
 {
 	own_place.file = NULL;
-	assert_int_equal(destination_check(&own_place), SEND_DONE);
+	assert_int_equal(destination_run(&own_place, &(Job){.kind = SEND_CHECK}), SEND_DONE);
 	return own_view.chain.has_gap;
 }
 
@@ -356,7 +361,7 @@ a_copy_with_the_same_ids_is_refused(void **state)
 	/* Its backups are refused too. */
 	own_position.applied = (LogPoint){34, 1};
 	assert_false(copy_backup(true));
-	assert_int_equal(destination_check(&own_place), SEND_FOREIGN);
+	assert_int_equal(destination_run(&own_place, &(Job){.kind = SEND_CHECK}), SEND_FOREIGN);
 }
 
 static void
@@ -424,9 +429,9 @@ an_archive_ahead_of_the_leader_is_refused(void **state)
 		.applied = {20, 1}, .last_index = 20, .election_term = 3, .has_leader = true};
 	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_UNDECIDED);
 	own_position.is_leader = true;
-	own_place.deposed_ns = UINT64_MAX;
+	own_settings.deposed_ns = UINT64_MAX;
 	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_UNDECIDED);
-	own_place.deposed_ns = 0;
+	own_settings.deposed_ns = 0;
 	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_FOREIGN);
 }
 

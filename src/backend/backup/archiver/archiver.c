@@ -1,11 +1,13 @@
 /*
  * archiver.c
- *	  The archiver: its main loop, its conditions and its shutdown.
+ *	  The archiver process: gathers the facts for lanes.c, and carries out its decisions.
  *
  * src/backend/backup/archiver/archiver.c
  */
 #include "rusd.h"
 
+#include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/activity/metrics.h"
@@ -20,12 +22,10 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/snapdb.h"
 #include "lanes_int.h"
 #include "storage/wal/recovery.h"
 
-/* The longest sleep while a child copies a file, and otherwise. */
-#define POLL_MS 50
-#define IDLE_MS 1000
 /* How long a stop waits for the last copies.  The postmaster kills processes after 10 s. */
 #define STOP_LIMIT_NS (8 * NS_PER_S)
 /* The WAL counts as drained after this many consecutive parts_step() calls without an entry. */
@@ -37,56 +37,118 @@
  * this long mean that it does not archive.
  */
 #define POINT_LIMIT_NS (10 * NS_PER_S)
-/* The archive is behind if a write waits this much longer than --archive-timeout. */
-#define BEHIND_GRACE_NS (20 * NS_PER_S)
-/* Parts wait while a backup is copied.  This allows for 10 MB/s. */
-#define BEHIND_BYTE_NS 100
 
-static Archiver the_archiver;
+static Archiver archiver;
+
+static struct
+{
+	PageAccess access;
+	Parts *parts;
+	pid_t children[LANE_COUNT];
+	ArchiveView *views; /* one per lane, shared with its child */
+	bool scan_fails;
+	bool part_fails;
+	bool warned_leader;
+	bool is_finishing;
+	uint64_t saved_ns; /* see Schedule.durable_ns */
+	uint64_t step_ns;
+	uint64_t parts_at_ns;
+	uint64_t unmarked; /* the last value of parts_unmarked() */
+	Attempts snap_db;
+} process;
+
+/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
+static void
+archiver_fail(const char *message, Status status)
+{
+	count(my_area, COUNTER_ARCHIVE_FAILED, 1);
+	log_warn(message, LOG_TEXT("error", status_text(status)));
+}
+
+static void
+set_gauge(Gauge gauge, uint64_t value)
+{
+	atomic_store_explicit(&my_area->gauges[gauge], value, memory_order_relaxed);
+}
+
+/* ---- facts ---- */
+
+static void
+scan_queue(void)
+{
+	Status status = archive_queue_scan(my_fs, &archiver.facts.queue);
+
+	process.scan_fails = status != RUSD_OK;
+	if (status != RUSD_OK)
+		archiver_fail("could not read the archive staging directory", status);
+	set_gauge(GAUGE_ARCHIVE_WAITING, archiver.facts.queue.bytes);
+}
+
+static void
+read_facts(void)
+{
+	ArchiveFacts *facts = &archiver.facts;
+
+	facts->now_ns = archiver_now_ns();
+	facts->wall_ns = clock_os.wall_ns(&clock_os);
+	archiver.settings.read_position(&facts->own);
+	facts->has_identity = identity_read(my_shm, &facts->identity);
+	facts->is_stopping = stop_requested;
+	facts->disk_is_full = shm_disk_is_full(my_shm);
+	facts->staging_fails = process.scan_fails || process.part_fails || process.snap_db.is_failing;
+}
+
+static void
+save_schedule(void)
+{
+	if (process.saved_ns != archiver.schedule.durable_ns)
+		backup_time_save(my_fs, archiver.schedule.durable_ns);
+	process.saved_ns = archiver.schedule.durable_ns;
+}
 
 /* ---- parts ---- */
 
+/* Warns once if the leader does not archive. */
+static void
+note_unmarked(uint64_t unmarked)
+{
+	if (unmarked != process.unmarked)
+		archiver.facts.unmarked_ns = unmarked != 0 ? archiver_now_ns() : 0;
+	process.unmarked = unmarked;
+	if (!process.warned_leader && unmarked != 0 &&
+		archiver_now_ns() - archiver.facts.unmarked_ns >= POINT_LIMIT_NS &&
+		atomic_load_explicit(&my_shm->root->level, memory_order_relaxed) >=
+			entry_level(ENTRY_POINT))
+	{
+		process.warned_leader = true;
+		log_warn("--archive-timeout has no effect because the leader does not archive: set the "
+				 "same --archive-dir or --archive-command on all members");
+	}
+}
+
 static bool
-archiver_make_parts(Archiver *archiver)
+make_parts(void)
 {
 	bool finished;
 	Status status;
 
 	/* Parts that could only wait must not take the space of a backup. */
-	if (archiver_now_ns() < archiver->parts_at_ns ||
-		(archiver->schedule.is_taking && archiver->queue.part_count > 0))
+	if (archiver_now_ns() < process.parts_at_ns ||
+		(archiver.schedule.taking_ns != 0 && archiver.facts.queue.part_count > 0))
 		return false;
-	status = parts_step(archiver->parts, &finished);
-	archiver->part_fails = status != RUSD_OK && status != RUSD_AGAIN;
-	if (archiver->part_fails)
+	status = parts_step(process.parts, &finished);
+	process.part_fails = status != RUSD_OK && status != RUSD_AGAIN;
+	if (process.part_fails)
 	{
-		archiver->parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
+		process.parts_at_ns = archiver_now_ns() + PART_PAUSE_NS;
 		archiver_fail("could not prepare a WAL part for archiving: retrying later", status);
 	}
-	if (parts_take_gap(archiver->parts))
-		schedule_request(&archiver->schedule);
+	if (parts_take_gap(process.parts))
+		schedule_request(&archiver.schedule);
 	if (finished)
-		lanes_scan_queue(archiver);
+		scan_queue();
 	if (status == RUSD_OK)
-	{
-		/* Warn once if the leader does not archive. */
-		uint64_t unmarked = parts_unmarked(archiver->parts);
-
-		if (unmarked != archiver->unmarked)
-		{
-			archiver->unmarked = unmarked;
-			archiver->unmarked_ns = archiver_now_ns();
-		}
-		if (!archiver->warned_leader && unmarked != 0 &&
-			archiver_now_ns() - archiver->unmarked_ns >= POINT_LIMIT_NS &&
-			atomic_load_explicit(&my_shm->root->level, memory_order_relaxed) >=
-				entry_level(ENTRY_POINT))
-		{
-			archiver->warned_leader = true;
-			log_warn("--archive-timeout has no effect because the leader does not archive: set the "
-					 "same --archive-dir or --archive-command on all members");
-		}
-	}
+		note_unmarked(parts_unmarked(process.parts));
 	return status == RUSD_OK;
 }
 
@@ -97,46 +159,110 @@ has_lost_wal(void)
 		   my_shm->recovered->state.floor.term != 0;
 }
 
-/* ---- conditions ---- */
+/* ---- jobs ---- */
 
-/* Returns for how long a part has been waiting, at least.  The time is monotonic, unlike a file's. */
-static uint64_t
-backlog_age_ns(Archiver *archiver, uint64_t now_ns)
+static void
+finish_job(Lane lane, SendResult result, bool has_view)
 {
-	if (archiver->queue.part_count == 0)
-		return 0;
-	if (archiver->queue.parts[0].first_index >= archiver->backlog_index ||
-		(archiver->view.is_shared && archiver_is_remote() && now_ns < archiver->defer_until_ns))
+	const Job *job = &archiver.lanes[lane];
+	const ArchiveView *view = &process.views[lane];
+	char part[PART_NAME_BYTES];
+	uint64_t directory_id;
+
+	process.children[lane] = 0;
+	lanes_finish(&archiver, lane, result, has_view ? view : NULL);
+	save_schedule();
+	count(my_area, COUNTER_ARCHIVE_FAILED, result == SEND_FAILED || result == SEND_FOREIGN);
+	if (result != SEND_DONE || job->file_count == 0)
+		return;
+	if (*config.archive_command == '\0' &&
+		(!archive_claim_load(my_fs, job->history_id, &directory_id) ||
+		 directory_id != view->directory_id))
+		archive_claim_save(my_fs, job->history_id, view->directory_id);
+	count(my_area, COUNTER_ARCHIVED, job->file_count);
+	for (uint32_t i = 0; i < job->file_count; i++)
 	{
-		archiver->backlog_index = archiver->queue.next_index;
-		archiver->backlog_ns = now_ns;
+		const char *name = i == 0 ? job->name : archived_name(&job->files[i], part);
+
+		if (archive_queue_remove(my_fs, name) != RUSD_OK)
+			log_warn("could not remove an archived file: it will be archived again",
+					 LOG_TEXT("file", name));
 	}
-	return now_ns - archiver->backlog_ns;
+	scan_queue();
+}
+
+/* Returns true if a job has succeeded. */
+static bool
+collect_jobs(void)
+{
+	bool has_succeeded = false, is_busy = false, has_view;
+
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+	{
+		SendResult result;
+
+		if (process.children[lane] == 0)
+			continue;
+		result = sending_poll(process.children[lane], &archiver.lanes[lane], &has_view);
+		if (result != SEND_RUNNING)
+			finish_job(lane, result, has_view);
+		has_succeeded |= result == SEND_DONE;
+		is_busy |= result == SEND_RUNNING;
+	}
+	/* Reaps the children that sending_stop() has killed. */
+	while (!is_busy && waitpid(-1, NULL, WNOHANG) > 0)
+		continue;
+	return has_succeeded;
 }
 
 static bool
-awaits_predecessor(const Archiver *archiver)
+discard(const char *name)
 {
-	return archiver->view.watch.since_ns != 0 && !archiver->view.is_located;
+	log_error("discarding a file that was not archived: too many files are awaiting archiving",
+			  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver.facts.queue.bytes),
+			  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
+	count(my_area, COUNTER_ARCHIVE_LOST, 1);
+	if (archive_queue_remove(my_fs, name) != RUSD_OK)
+		return false;
+	scan_queue();
+	return true;
 }
 
-static bool
-is_behind(Archiver *archiver)
+/* Returns the time to wait in ms. */
+static uint32_t
+run_lanes(void)
 {
-	uint64_t now_ns = archiver_now_ns();
-	uint64_t limit_ns = (uint64_t) config.archive_timeout + BEHIND_GRACE_NS +
-						(archiver->queue.has_backup ? archiver->queue.bytes * BEHIND_BYTE_NS : 0);
-	const Sending *sending = &archiver->lanes[LANE_MAIN];
+	read_facts();
+	/* The result may call for a backup, or end a shutdown. */
+	if (collect_jobs())
+		return 0;
+	for (;;)
+	{
+		ArchiveAction action = lanes_next(&archiver);
+		const Job *job = &archiver.lanes[action.lane];
+		pid_t *child = &process.children[action.lane];
 
-	return backlog_age_ns(archiver, now_ns) > limit_ns ||
-		   schedule_is_pending(&archiver->schedule) || archiver->gap_checks > 1 ||
-		   (archiver->own.is_leader && awaits_predecessor(archiver)) ||
-		   (archiver->view.chain.has_gap && archiver->archived.index != 0) ||
-		   (archiver->lanes[LANE_BACKUP].pid != 0 &&
-			now_ns - archiver->lanes[LANE_BACKUP].began_ns > limit_ns) ||
-		   (sending->pid != 0 && now_ns - sending->began_ns > limit_ns) ||
-		   (archiver->unmarked != 0 && now_ns - archiver->unmarked_ns > limit_ns);
+		save_schedule();
+		if (action.kind == ACTION_WAIT)
+			return action.wait_ms;
+		if (action.kind == ACTION_DISCARD && !discard(action.name))
+			return ARCHIVER_IDLE_MS;
+		if (action.kind == ACTION_CANCEL || action.kind == ACTION_TIMEOUT)
+		{
+			sending_stop(*child);
+			*child = 0;
+		}
+		if (action.kind == ACTION_TIMEOUT)
+			log_warn("archive copy timed out: retrying later", LOG_TEXT("file", job->name));
+		if (action.kind == ACTION_START)
+			*child = sending_begin(
+				job, lanes_describe(&archiver, action.lane, &process.views[action.lane]));
+		if (job->is_running && *child == 0)
+			finish_job(action.lane, SEND_FAILED, false);
+	}
 }
+
+/* ---- conditions ---- */
 
 /* Returns true if this has raised the condition. */
 static bool
@@ -148,209 +274,205 @@ set_condition(Condition condition, bool is_active)
 	return false;
 }
 
+/* Timestamps instead of ages, so that an alert also fires if this process is stalled. */
 static void
-set_gauge(Gauge gauge, uint64_t value)
+publish_status(void)
 {
-	atomic_store_explicit(&my_area->gauges[gauge], value, memory_order_relaxed);
+	ArchiveStatus status = archiver_status(&archiver);
+
+	atomic_store(&my_shm->positions->archive_hold, archiver.hold);
+	(void) set_condition(CONDITION_SUPERSEDED, archiver.hold == ARCHIVE_HOLD_SUPERSEDED);
+	(void) set_condition(CONDITION_ARCHIVE_STOPPED, status.is_stopped);
+	(void) set_condition(CONDITION_ARCHIVE_FAILING, status.is_failing);
+	set_gauge(GAUGE_ARCHIVE_REVISION, (uint64_t) status.archived.revision);
+	set_gauge(GAUGE_ARCHIVE_REVISION_TIME, status.archived.wall_ms / 1000);
+	if (status.restores && !status.is_failing && !status.is_behind &&
+		archiver.settings.kind->has_histories)
+		set_gauge(GAUGE_ARCHIVE_CURRENT, archiver.facts.wall_ns / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_TIME, archiver.view.rehearsal_ns / NS_PER_S);
+	set_gauge(GAUGE_REHEARSAL_FAILED, archiver.view.rehearsal_failed);
+	if (set_condition(CONDITION_ARCHIVE_BEHIND, status.is_behind))
+		log_warn("the archive is behind",
+				 LOG_BOOL("needs-backup",
+						  schedule_is_pending(&archiver.schedule) || archiver.view.chain.has_gap),
+				 LOG_INTEGER("last-archived-revision", archiver.archived.revision),
+				 LOG_INTEGER("revision", archiver.facts.own.revision),
+				 LOG_UNSIGNED("waiting-bytes", archiver.facts.queue.bytes));
 }
 
-/* [archive-13]  Timestamps instead of ages, so that an alert also fires if this process is stalled. */
-static void
-publish_archived(Archiver *archiver, bool is_healthy)
-{
-	const ArchiveView *view = &archiver->view;
-	const Chain *chain = &view->chain;
-	const MemberPosition *own = &archiver->own;
-	RecoveryPoint *archived = &archiver->archived;
-	uint64_t wall_ns = clock_os.wall_ns(&clock_os);
-	bool restores = chain->is_own && chain->reach != 0 && !chain->has_gap && !view->is_superseded &&
-					!view->was_refused;
-
-	if (restores && own->has_leader && chain->base.last_index <= own->applied.index &&
-		own->applied.index <= chain->reach)
-		*archived = (RecoveryPoint){own->applied.index, own->revision, wall_ns / 1000000};
-	else if (restores && chain->point.index > archived->index)
-		*archived = chain->point;
-	restores &= archived->index <= chain->reach;
-	set_gauge(GAUGE_ARCHIVE_REVISION, restores ? (uint64_t) archived->revision : 0);
-	set_gauge(GAUGE_ARCHIVE_REVISION_TIME, restores ? archived->wall_ms / 1000 : 0);
-	if (is_healthy && restores && archiver_is_remote())
-		set_gauge(GAUGE_ARCHIVE_CURRENT, wall_ns / NS_PER_S);
-	set_gauge(GAUGE_REHEARSAL_TIME, view->rehearsal_ns / NS_PER_S);
-	set_gauge(GAUGE_REHEARSAL_FAILED, view->rehearsal_failed);
-}
-
-/* [archive-8] */
-static void
-update_conditions(Archiver *archiver)
-{
-	const Schedule *schedule = &archiver->schedule;
-	bool is_failing = (archiver->view.is_superseded && !archiver_is_held()) ||
-					  archiver->view.was_refused || archiver->scan_fails || archiver->part_fails ||
-					  schedule->backup_fails || schedule->snap_db_fails;
-	bool is_late = !archiver->is_foreign && !archiver_is_held() && is_behind(archiver);
-
-	/* A file that was discarded will not be copied any more. */
-	archiver->fails[SEND_PARTS] &= archiver->queue.part_count > 0;
-	archiver->fails[SEND_BACKUP] &= archiver->queue.has_backup;
-	archiver->fails[SEND_HEARTBEAT] &= !lanes_defer(archiver);
-	for (SendJob job = SEND_CHECK; job < SEND_JOB_COUNT; job++)
-		is_failing |= archiver->fails[job];
-	(void) set_condition(CONDITION_SUPERSEDED,
-						 atomic_load(&my_shm->positions->archive_hold) == ARCHIVE_HOLD_SUPERSEDED);
-	(void) set_condition(CONDITION_ARCHIVE_STOPPED, archiver->is_foreign);
-	(void) set_condition(CONDITION_ARCHIVE_FAILING, is_failing);
-	publish_archived(archiver, !is_failing && !is_late);
-	if (set_condition(CONDITION_ARCHIVE_BEHIND, is_late))
-		log_warn(
-			"the archive is behind",
-			LOG_BOOL("needs-backup", schedule_is_pending(schedule) || archiver->view.chain.has_gap),
-			LOG_INTEGER("last-archived-revision", archiver->archived.revision),
-			LOG_INTEGER("revision", archiver->own.revision),
-			LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
-}
-
-/* ---- shutdown ---- */
-
-static Status
-make_last_parts(const Archiver *archiver, uint64_t end_ns)
-{
-	int empty = 0;
-
-	while (empty < IDLE_STEPS_AT_END && archiver_now_ns() < end_ns)
-	{
-		bool finished;
-		Status status = parts_step(archiver->parts, &finished);
-
-		if (status != RUSD_OK && status != RUSD_AGAIN)
-			return status;
-		empty = status == RUSD_AGAIN ? empty + 1 : 0;
-	}
-	return parts_finish(archiver->parts);
-}
-
-static bool
-can_drain(const Archiver *archiver)
-{
-	const ArchiveQueue *queue = &archiver->queue;
-
-	if (archiver_is_held() || archiver->lanes[LANE_MAIN].failures > 0 ||
-		awaits_predecessor(archiver))
-		return false;
-	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
-		   (queue->part_count > 0 && (!lanes_await_backup(archiver) || archiver->outdated_ns != 0));
-}
-
-/* Drains the queue at shutdown.  Any remaining files are copied after the next start. */
-static void
-archiver_finish(Archiver *archiver)
-{
-	uint64_t end_ns = archiver_now_ns() + STOP_LIMIT_NS;
-	Status status = make_last_parts(archiver, end_ns);
-
-	if (status != RUSD_OK)
-		archiver_fail("could not prepare the last WAL part for archiving", status);
-	lanes_scan_queue(archiver);
-	if (archiver->lanes[LANE_MAIN].job != SEND_PARTS)
-		sending_stop(&archiver->lanes[LANE_MAIN]);
-	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
-	{
-		archiver->lanes[lane].retry_ns = 0;
-		archiver->lanes[lane].failures = 0;
-	}
-	while (can_drain(archiver) && archiver_now_ns() < end_ns)
-	{
-		latch_reset(my_latch);
-		if (!lanes_run(archiver))
-			(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_ARCHIVER_MAIN);
-	}
-	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
-		sending_stop(&archiver->lanes[lane]);
-	if (archiver->queue.files > 0)
-		log_warn(
-			"shutting down before all files are archived: archiving resumes at the next startup",
-			LOG_UNSIGNED("files", archiver->queue.files),
-			LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes));
-}
-
-/* ---- the process ---- */
-
-static Status
-archiver_begin(Archiver *archiver)
-{
-	Status status = archive_queue_open(my_fs);
-
-	if (status != RUSD_OK)
-		return status;
-	if (archiver_is_remote())
-	{
-		/* The member may have joined a cluster in the middle of a restore. */
-		(void) staging_remove(my_folder, DATADIR_RECOVERING);
-		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
-	}
-	lanes_scan_queue(archiver);
-	schedule_begin(&archiver->schedule);
-	/* Without an earlier part, no index would reveal the gap. */
-	if (archiver->queue.next_index == 0 && has_lost_wal())
-		schedule_request(&archiver->schedule);
-	return parts_create(my_shm, my_fs, archiver->queue.next_index, &archiver->parts);
-}
-
-/* Everything but taking backups. */
-static bool
-archiver_step(Archiver *archiver)
+/* Everything but taking backups.  Returns the time to wait in ms. */
+static uint32_t
+archiver_step(void)
 {
 	bool made_progress;
+	uint32_t wait_ms;
 
 	if (!config_archives())
 	{
-		(void) set_condition(CONDITION_ARCHIVE_FAILING, archiver->schedule.snap_db_fails);
-		return false;
+		(void) set_condition(CONDITION_ARCHIVE_FAILING, process.snap_db.is_failing);
+		return ARCHIVER_IDLE_MS;
 	}
-	if (archiver->scan_fails)
-		lanes_scan_queue(archiver);
-	made_progress = archiver_make_parts(archiver);
-	lanes_discard_excess(archiver);
-	made_progress |= lanes_run(archiver);
-	update_conditions(archiver);
-	archiver->step_ns = archiver_now_ns();
-	return made_progress;
+	if (process.scan_fails)
+		scan_queue();
+	made_progress = make_parts();
+	wait_ms = run_lanes();
+	publish_status();
+	process.step_ns = archiver_now_ns();
+	return made_progress ? 0 : wait_ms;
 }
+
+/* ---- backups ---- */
 
 /* Parts and heartbeats go on during a backup. */
 static bool
 archiver_pause(void)
 {
 	if (stop_requested)
-		return the_archiver.is_finishing;
-	if (archiver_now_ns() - the_archiver.step_ns >= POLL_MS * UINT64_C(1000000))
-		(void) archiver_step(&the_archiver);
+		return process.is_finishing;
+	if (archiver_now_ns() - process.step_ns >= ARCHIVER_POLL_MS * UINT64_C(1000000))
+		(void) archiver_step();
 	return true;
 }
 
-static bool
-backup_is_urgent(const Archiver *archiver)
+static void
+take_backup(void)
 {
-	return archiver->outdated_ns == 0 &&
-		   (lanes_lack_first_backup(archiver) ||
-			((archiver_is_remote() || config.backup_interval != 0) && archiver->view.chain.is_own &&
-			 !lanes_defer(archiver) && chain_is_long(&archiver->view.chain, config_quota())));
+	Status status;
+
+	read_facts();
+	if (!config_archives() || !schedule_begin_backup(&archiver, lanes_need_backup(&archiver)))
+		return;
+	status = backup_take(&process.access, my_fs, false, archiver_pause);
+	schedule_end_backup(&archiver.schedule, status, archiver_now_ns());
+	if (status != RUSD_OK && !stop_requested)
+		archiver_fail("could not take a backup: retrying later", status);
+	scan_queue();
+}
+
+/*
+ * [archive-9]  Until the member is ready, it may be replaying entries that the file already has, or
+ * be waiting for its first snapshot.
+ */
+static void
+refresh_snap_db(void)
+{
+	Attempts *attempts = &process.snap_db;
+	uint64_t written, due_ns;
+	MemberPosition own;
+	SnapDbKind kind;
+	Status status;
+
+	if (config.snap_db_interval == 0 ||
+		(archiver_now_ns() < attempts->next_ns && !process.is_finishing))
+		return;
+	archiver.settings.read_position(&own);
+	kind = snapdb_examine(my_fs, &written);
+	if (kind == SNAPDB_OWN &&
+		(own.applied.index == written || (own.applied.index < written && !own.is_ready)))
+	{
+		attempts->is_failing = false;
+		return;
+	}
+	status = kind == SNAPDB_FOREIGN ? RUSD_INVALID
+									: backup_take(&process.access, my_fs, true, archiver_pause);
+	attempts_note(attempts, status, archiver_now_ns());
+	due_ns = archiver_now_ns() + (uint64_t) config.snap_db_interval;
+	attempts->next_ns = status == RUSD_OK && own.is_ready ? due_ns : Min(attempts->next_ns, due_ns);
+	if (kind == SNAPDB_FOREIGN)
+		log_warn("cannot refresh member/snap/db, which rusd did not write: move it away while the "
+				 "member runs");
+	else if (status != RUSD_OK && status != RUSD_STOPPED && stop_requested)
+		log_error("member/snap/db lacks the latest writes: do not copy it, but use rusdctl "
+				  "snapshot save --data-dir",
+				  LOG_TEXT("error", status_text(status)));
+	else if (status != RUSD_OK && !stop_requested)
+		archiver_fail("could not refresh member/snap/db: retrying later", status);
+}
+
+/* ---- the process ---- */
+
+static Status
+make_last_parts(uint64_t end_ns)
+{
+	int empty = 0;
+
+	while (empty < IDLE_STEPS_AT_END && archiver_now_ns() < end_ns)
+	{
+		bool finished;
+		Status status = parts_step(process.parts, &finished);
+
+		if (status != RUSD_OK && status != RUSD_AGAIN)
+			return status;
+		empty = status == RUSD_AGAIN ? empty + 1 : 0;
+	}
+	return parts_finish(process.parts);
+}
+
+/* Drains the queue at shutdown.  Any remaining files are copied after the next start. */
+static void
+archiver_finish(void)
+{
+	uint64_t end_ns = archiver_now_ns() + STOP_LIMIT_NS;
+	Status status = make_last_parts(end_ns);
+
+	if (status != RUSD_OK)
+		archiver_fail("could not prepare the last WAL part for archiving", status);
+	scan_queue();
+	lanes_begin_drain(&archiver);
+	while (lanes_can_drain(&archiver) && archiver_now_ns() < end_ns)
+	{
+		latch_reset(my_latch);
+		if (run_lanes() > 0)
+			(void) latch_wait(my_latch, ARCHIVER_POLL_MS, WAIT_EVENT_ARCHIVER_MAIN);
+	}
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		sending_stop(process.children[lane]);
+	if (archiver.facts.queue.files > 0)
+		log_warn(
+			"shutting down before all files are archived: archiving resumes at the next startup",
+			LOG_UNSIGNED("files", archiver.facts.queue.files),
+			LOG_UNSIGNED("waiting-bytes", archiver.facts.queue.bytes));
+}
+
+static Status
+archiver_begin(void)
+{
+	Status status = archive_queue_open(my_fs);
+
+	if (status != RUSD_OK)
+		return status;
+	if (archiver.settings.kind->has_histories)
+	{
+		/* The member may have joined a cluster in the middle of a restore. */
+		(void) staging_remove(my_folder, DATADIR_RECOVERING);
+		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
+	}
+	process.views = mmap(NULL, LANE_COUNT * sizeof(ArchiveView), PROT_READ | PROT_WRITE,
+						 MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	Check(process.views != MAP_FAILED);
+	scan_queue();
+	archiver.hold = atomic_load(&my_shm->positions->archive_hold);
+	process.saved_ns = backup_time_load(my_fs);
+	archiver.schedule = schedule_begin(process.saved_ns, archiver_now_ns());
+	/* Without an earlier part, no index would reveal the gap. */
+	if (archiver.facts.queue.next_index == 0 && has_lost_wal())
+		schedule_request(&archiver.schedule);
+	save_schedule();
+	return parts_create(my_shm, my_fs, archiver.facts.queue.next_index, &process.parts);
 }
 
 does_not_return void
 archiver_main(void)
 {
-	Archiver *archiver = &the_archiver;
-	Schedule *schedule = &archiver->schedule;
 	Status status;
 
 	/* At low priority, the archive of a busy member would fall behind its writes. */
 	if (!config_archives())
 		process_yields();
-	schedule->access =
+	process.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
-	schedule->pause = archiver_pause;
-	status = config_archives() ? archiver_begin(archiver) : RUSD_OK;
+	archiver.settings = archiver_read_settings();
+	status = config_archives() ? archiver_begin() : RUSD_OK;
 	if (status != RUSD_OK)
 	{
 		archiver_fail("could not start the archiver", status);
@@ -358,25 +480,19 @@ archiver_main(void)
 	}
 	while (!stop_requested)
 	{
+		uint32_t wait_ms;
+
 		latch_reset(my_latch);
-		schedule_refresh_snap_db(schedule);
-		if (config_archives() &&
-			schedule_take_backup(schedule, &archiver->queue, backup_is_urgent(archiver)))
-			lanes_scan_queue(archiver);
-		if (!archiver_step(archiver) && !stop_requested)
-			(void) latch_wait(my_latch,
-							  lanes_are_busy(archiver) ||
-									  atomic_load(&my_shm->positions->archive_hold) ==
-										  ARCHIVE_HOLD_CHECKING
-								  ? POLL_MS
-								  : IDLE_MS,
-							  WAIT_EVENT_ARCHIVER_MAIN);
+		refresh_snap_db();
+		take_backup();
+		wait_ms = archiver_step();
+		if (wait_ms > 0 && !stop_requested)
+			(void) latch_wait(my_latch, (int) wait_ms, WAIT_EVENT_ARCHIVER_MAIN);
 	}
 	if (config_archives())
-		archiver_finish(archiver);
+		archiver_finish();
 	/* Runbooks copy the file of a stopped member. */
-	archiver->is_finishing = true;
-	schedule->snap_db_at_ns = 0;
-	schedule_refresh_snap_db(schedule);
+	process.is_finishing = true;
+	refresh_snap_db();
 	_exit(0);
 }

@@ -21,6 +21,70 @@
 /* The longest file name in archive/, including its NUL. */
 #define QUEUE_NAME_BYTES 48
 
+/* The longest sleep while a child runs, and otherwise. */
+#define ARCHIVER_POLL_MS 50
+#define ARCHIVER_IDLE_MS 1000
+
+typedef enum SendJob
+{
+	SEND_CHECK,
+	SEND_PARTS,
+	SEND_BACKUP,
+	SEND_HEARTBEAT,
+	SEND_JOB_COUNT
+} SendJob;
+
+/* Each lane runs one job at a time. */
+typedef enum Lane
+{
+	LANE_MAIN, /* its jobs alone update the view */
+	LANE_BACKUP,
+	LANE_HEARTBEAT,
+	LANE_COUNT,
+	LANE_NONE = LANE_COUNT
+} Lane;
+
+/* How --archive-command, --archive-dir and --archive-remote differ.  lanes.c has the table. */
+typedef struct ArchiveKind
+{
+	Lane lanes[SEND_JOB_COUNT];
+	uint32_t batch_parts;    /* the limit for one copy */
+	uint32_t check_timeouts; /* a check is due after this many --archive-timeouts */
+	uint32_t repair_s;       /* the longest pause between backups that replace lost files */
+	bool has_histories;      /* each in its own directory, which must have a backup */
+	bool saves_requests;     /* followers leave uploads to the leader */
+} ArchiveKind;
+
+enum
+{
+	ARCHIVE_BY_COMMAND,
+	ARCHIVE_TO_DIRECTORY,
+	ARCHIVE_TO_REMOTE
+};
+extern const ArchiveKind archive_kinds[];
+
+typedef struct MemberPosition MemberPosition;
+
+/* What stays the same while the archiver runs. */
+typedef struct ArchiveSettings
+{
+	const ArchiveKind *kind;
+	Storage storage;
+	Storage staging; /* archive/ */
+	uint64_t cluster_id;
+	void (*read_identity)(HistoryIdentity *identity);
+	void (*read_position)(MemberPosition *position);
+	const char *token;
+	char target[CATALOG_NAME_BYTES]; /* see catalog_target(); "" if there is none */
+	uint64_t timeout_ns;             /* --archive-timeout */
+	uint64_t interval_ns;            /* --backup-interval */
+	uint32_t keep;                   /* --backup-keep */
+	uint64_t keep_bytes;             /* --archive-keep-size */
+	uint64_t quota_bytes;
+	uint64_t reserve_bytes; /* see backup_reserve_bytes() */
+	uint64_t deposed_ns;    /* a deposed leader notices that within this time */
+} ArchiveSettings;
+
 /* ---- parts.c ---- */
 typedef struct Parts Parts;
 
@@ -63,7 +127,7 @@ extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, Back
 
 /* Reads a backup that was staged with PACKED_SUFFIX.  unpacker_read() is a StorageSource. */
 typedef struct Unpacker Unpacker;
-extern Unpacker *unpacker_open(int file, uint64_t *bytes);
+extern Unpacker *unpacker_open(const char *directory, const char *name, uint64_t *bytes);
 extern ssize_t unpacker_read(void *unpacker, uint8_t *data, size_t capacity);
 extern void unpacker_close(Unpacker *unpacker);
 
@@ -191,7 +255,7 @@ typedef struct ArchiveView
 	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
 } ArchiveView;
 
-typedef struct MemberPosition
+struct MemberPosition
 {
 	LogPoint applied;
 	int64_t revision;
@@ -199,19 +263,32 @@ typedef struct MemberPosition
 	uint64_t election_term;
 	bool has_leader;
 	bool is_leader;
-} MemberPosition;
+	bool is_ready; /* the applier has opened the store */
+};
 
-/* All that one copy or check needs. */
+/* The running or last job of a lane.  Times are monotonic. */
+typedef struct Job
+{
+	bool is_running;
+	SendJob kind;
+	char name[QUEUE_NAME_BYTES]; /* of the first file, or "" */
+	ArchivedFile files[BATCH_PARTS_MAX];
+	uint32_t file_count;
+	uint64_t history_id;
+	uint64_t began_ns;
+	uint64_t limit_ns; /* 0: the job is to be cancelled */
+	uint64_t retry_ns;
+	uint32_t failures; /* consecutive */
+} Job;
+
+/* All that one job needs. */
 typedef struct Destination
 {
+	const ArchiveSettings *settings;
 	Storage storage;
 	ArchiveView *view;
-	const char *staging; /* the path of archive/ */
-	const char *file;    /* the first one to copy; NULL for a check */
-	uint64_t cluster_id;
+	const char *file; /* the first one to copy; NULL for a check */
 	uint64_t history_id;
-	void (*read_identity)(HistoryIdentity *identity);
-	void (*read_position)(MemberPosition *position);
 	uint64_t sent_index;    /* the entries up to here have left the queue */
 	bool was_claimed;       /* see archive_claim_load() */
 	bool is_same_directory; /* as at that time */
@@ -219,82 +296,43 @@ typedef struct Destination
 	bool is_held;           /* this member does not campaign yet [archive-15] */
 	bool defers;            /* it leaves uploads to another member */
 	bool is_wanted;         /* the backup closes a gap */
-	uint64_t interval_ns;   /* --backup-interval */
-	uint32_t keep;          /* --backup-keep */
-	uint64_t replay_bytes_max;
-	uint64_t deposed_ns; /* a deposed leader notices that within this time */
-	/* The space that a backup must leave free if the directory is on the data disk. */
-	uint64_t disk_reserve_bytes;
 } Destination;
 
-/* All three update place->view, and log failures. */
-extern SendResult destination_check(Destination *place);
-extern SendResult destination_copy_parts(Destination *place, const ArchivedFile *parts,
-										 uint32_t count);
-extern SendResult destination_copy_backup(Destination *place, uint64_t index);
+/* Updates place->view, and logs failures. */
+extern SendResult destination_run(Destination *place, const Job *job);
 
 /* ---- sending.c ---- */
-typedef enum SendJob
-{
-	SEND_CHECK,
-	SEND_PARTS,
-	SEND_BACKUP,
-	SEND_HEARTBEAT,
-	SEND_JOB_COUNT
-} SendJob;
-
-/* Runs one child at a time. */
-typedef struct Sending
-{
-	pid_t pid; /* 0 if there is none */
-	SendJob job;
-	char name[QUEUE_NAME_BYTES];         /* of the first file, or "" */
-	ArchivedFile parts[BATCH_PARTS_MAX]; /* the oldest of the queue */
-	uint32_t part_count;
-	uint64_t history_id;
-	ArchiveView *view; /* shared with the child, and valid once that has exited by itself */
-	bool has_view;
-	/* By the monotonic clock. */
-	uint64_t began_ns;
-	uint64_t slow_ns;
-	uint64_t limit_ns;
-	uint64_t retry_ns;
-	uint32_t failures; /* consecutive */
-} Sending;
-
-/*
- * Starts sending->job.  The caller sets the fields of `place` that depend on the archiver's state.
- * The child works on a copy of place->view.
- */
-extern void sending_begin(Sending *sending, Destination place, const ArchiveQueue *queue,
-						  uint64_t now_ns);
-/* Call it after sending_begin() while it returns SEND_RUNNING.  Logs failures. */
-extern SendResult sending_poll(Sending *sending, uint64_t now_ns);
+/* Returns the child that runs the job, or 0.  place.view must be in shared memory. */
+extern pid_t sending_begin(const Job *job, Destination place);
+/* Logs failures.  *has_view is set if the child has exited by itself. */
+extern SendResult sending_poll(pid_t pid, const Job *job, bool *has_view);
 /* Kills the child's process group. */
-extern void sending_stop(Sending *sending);
+extern void sending_stop(pid_t pid);
 
 /* ---- position.c ---- */
-extern void archiver_read_identity(HistoryIdentity *identity);
-extern void archiver_read_position(MemberPosition *position);
+extern ArchiveSettings archiver_read_settings(void);
 
 /* ---- schedule.c ---- */
-/* When to take backups, and to refresh member/snap/db.  Times are monotonic unless noted. */
+/* The attempts to write a backup or member/snap/db. */
+typedef struct Attempts
+{
+	uint64_t next_ns;
+	uint32_t failures; /* consecutive */
+	bool is_failing;
+} Attempts;
+
+/* When to take backups.  Times are monotonic unless noted. */
 typedef struct Schedule
 {
-	PageAccess access;
-	BackupPause *pause;
 	uint64_t backup_ns;    /* of the last backup, by the wall clock, or BACKUP_IS_REQUESTED */
-	uint64_t since_ns;     /* the same, or when this process began */
+	uint64_t durable_ns;   /* what the caller keeps with backup_time_save() */
+	uint64_t since_ns;     /* of the last backup, or when this process began */
 	bool has_taken_backup; /* since this process began */
 	bool copies_succeed;   /* since the last request */
-	bool is_taking;
-	bool is_wanted; /* the staged backup closes a gap in the archive */
-	uint64_t backup_at_ns;
-	uint32_t backup_failures; /* consecutive */
-	bool backup_fails;
-	uint64_t snap_db_at_ns;
-	uint32_t snap_db_failures; /* consecutive */
-	bool snap_db_fails;
+	uint64_t taking_ns;    /* when the backup in progress began, or 0 */
+	uint64_t previous_ns;  /* backup_ns before that */
+	bool is_wanted;        /* the staged backup closes a gap in the archive */
+	Attempts attempts;
 } Schedule;
 
 static inline uint64_t
@@ -303,16 +341,12 @@ archiver_now_ns(void)
 	return clock_os.monotonic_ns(&clock_os);
 }
 
-/* A failure before the copy is counted like a failed copy, so that the same alert fires. */
-extern void archiver_fail(const char *message, Status status);
-extern void schedule_begin(Schedule *schedule);
+extern void attempts_note(Attempts *attempts, Status status, uint64_t now_ns);
+extern Schedule schedule_begin(uint64_t durable_ns, uint64_t now_ns);
 /* Asks for a backup, durably, because a restore from an older one would stop at a gap. */
 extern void schedule_request(Schedule *schedule);
 /* Is such a backup yet to be taken or copied? */
 extern bool schedule_is_pending(const Schedule *schedule);
-/* Takes a backup if one is due or `is_urgent`.  Returns true if it has staged one. */
-extern bool schedule_take_backup(Schedule *schedule, const ArchiveQueue *queue, bool is_urgent);
 extern void schedule_note_copied(Schedule *schedule);
-extern void schedule_refresh_snap_db(Schedule *schedule);
 
 #endif /* ARCHIVER_INT_H */

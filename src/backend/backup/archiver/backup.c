@@ -246,13 +246,15 @@ unpacker_refill(Unpacker *unpacker)
 }
 
 Unpacker *
-unpacker_open(int file, uint64_t *bytes)
+unpacker_open(const char *directory, const char *name, uint64_t *bytes)
 {
 	Unpacker *unpacker = calloc(1, sizeof(*unpacker));
+	char path[PATH_MAX];
 
 	if (unpacker == NULL)
 		return NULL;
-	unpacker->file = file;
+	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
+	unpacker->file = open(path, O_RDONLY | O_CLOEXEC);
 	unpacker->context = ZSTD_createDCtx();
 	(void) unpacker_refill(unpacker);
 	*bytes = unpacker->left = ZSTD_getFrameContentSize(unpacker->chunk, unpacker->input.size);
@@ -287,7 +289,10 @@ unpacker_read(void *arg, uint8_t *data, size_t capacity)
 void
 unpacker_close(Unpacker *unpacker)
 {
-	if (unpacker != NULL)
-		(void) ZSTD_freeDCtx(unpacker->context);
+	if (unpacker == NULL)
+		return;
+	if (unpacker->file >= 0)
+		close(unpacker->file);
+	(void) ZSTD_freeDCtx(unpacker->context);
 	free(unpacker);
 }

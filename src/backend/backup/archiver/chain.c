@@ -10,11 +10,7 @@
  */
 #include "rusd.h"
 
-#include <fcntl.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
+#include "backup/catalog/archive.h"
 #include "base/port/clock.h"
 #include "destination_int.h"
 #include "etcdformat/bolt/format.h"
@@ -127,28 +123,29 @@ entries_conflict(LogPoint a, LogPoint b)
 			term_untagged(a.term) == term_untagged(b.term));
 }
 
-/* Sets the term of a LogPoint if this is the staged part with its index. */
-static bool
-chain_find_staged(void *arg, int directory, const char *name)
+/* Returns the term of a staged entry, or 0.  Only a part with several terms is read whole. */
+static uint64_t
+chain_staged_term(const Destination *place, uint64_t index)
 {
-	LogPoint *point = arg;
-	uint64_t first, last;
-	struct stat st;
-	void *part;
-	int file;
+	Storage staging = place->settings->staging;
+	Archive reader = {.catalog = &(Catalog){.storage = &staging}};
+	PartCursor cursor = {.archive = &reader, .from_index = index};
+	PartHeader *head = NULL, *whole = NULL;
+	uint64_t term = 0;
 
-	if (!part_parse(name, &first, &last) || point->index < first || point->index > last ||
-		(file = openat(directory, name, O_RDONLY | O_CLOEXEC)) < 0)
-		return true;
-	if (fstat(file, &st) == 0 &&
-		(part = mmap(NULL, (size_t) st.st_size, PROT_READ, MAP_PRIVATE, file, 0)) != MAP_FAILED)
+	if (archive_list(&reader) == RUSD_OK && part_cursor_next(&cursor) == RUSD_OK &&
+		cursor.part->first_index <= index && part_cursor_read(&cursor, false, &head) == RUSD_OK)
 	{
-		if (part_validate_header(part, (size_t) st.st_size) == NULL)
-			point->term = part_term_at(part, point->index);
-		(void) munmap(part, (size_t) st.st_size);
+		if (index == head->last_index || head->first_term == head->last_term)
+			term = head->last_term;
+		else if (part_cursor_read(&cursor, true, &whole) == RUSD_OK)
+			term = part_term_at(whole, index);
 	}
-	close(file);
-	return true;
+	free(head);
+	free(whole);
+	part_cursor_close(&cursor);
+	archive_close(&reader);
+	return term;
 }
 
 /* After a rollback, all entries since then are still staged, because nothing has been copied. */
@@ -158,9 +155,9 @@ chain_contradicts(const Destination *place, LogPoint archived)
 	LogPoint staged = {.index = archived.index};
 	MemberPosition own;
 
-	place->read_position(&own);
+	place->settings->read_position(&own);
 	if (archived.index > place->sent_index)
-		(void) fs_each(AT_FDCWD, place->staging, chain_find_staged, &staged);
+		staged.term = chain_staged_term(place, archived.index);
 	return entries_conflict(archived, own.applied) || entries_conflict(archived, staged);
 }
 
@@ -184,7 +181,7 @@ chain_is_awaited(const Destination *place)
 	const Chain *chain = &place->view->chain;
 	MemberPosition own;
 
-	place->read_position(&own);
+	place->settings->read_position(&own);
 	return own.applied.index < chain->awaited_index &&
 		   !chain_is_beyond_leader(chain, &own, chain->awaited_index);
 }
@@ -197,14 +194,15 @@ chain_compare_end(Destination *place, uint64_t last_index)
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
 	MemberPosition own;
 
-	place->read_position(&own);
+	place->settings->read_position(&own);
 	if (chain_is_beyond_leader(chain, &own, last_index))
 	{
 		chain->is_own = false;
 		chain->ahead_ns = chain->ahead_ns != 0 ? chain->ahead_ns : now_ns;
-		place->view->pause_ns = place->deposed_ns / 4;
-		return now_ns - chain->ahead_ns >= place->deposed_ns ? owner_refuse(place, OTHER_HISTORY)
-															 : SEND_UNDECIDED;
+		place->view->pause_ns = place->settings->deposed_ns / 4;
+		return now_ns - chain->ahead_ns >= place->settings->deposed_ns
+				   ? owner_refuse(place, OTHER_HISTORY)
+				   : SEND_UNDECIDED;
 	}
 	chain->ahead_ns = 0;
 	if (chain->is_own)
@@ -244,7 +242,7 @@ chain_compare_parts(Destination *place, const Heads *heads, ArchivedFiles *liste
 				chain->unreadable = file;
 			kept--;
 		}
-		else if (header.cluster_id != place->cluster_id)
+		else if (header.cluster_id != place->settings->cluster_id)
 			return owner_refuse(place, OTHER_CLUSTER);
 		else if (chain_contradicts(place, (LogPoint){header.first_index, header.first_term}) ||
 				 chain_contradicts(place, (LogPoint){header.last_index, header.last_term}))
@@ -277,7 +275,8 @@ chain_measure(const Destination *place, const ArchivedFiles *listed, ArchivedFil
 	chain->replay_bytes = Max(chain->replay_bytes, bytes);
 	chain->reach = base.last_index == 0 ? 0 : archived_reach(listed, base.last_index);
 	/* Without a schedule, the operator keeps the backups for --archive-dir elsewhere. */
-	if (!chain->has_backup && place->interval_ns == 0 && !storage_is_remote(&place->storage))
+	if (!chain->has_backup && place->settings->interval_ns == 0 &&
+		!place->settings->kind->has_histories)
 		chain->has_gap = listed->count > 0 &&
 						 archived_reach(listed, listed->files[0].first_index) < place->sent_index;
 	else

@@ -25,7 +25,7 @@
 static bool
 destination_is_flat(const Destination *place)
 {
-	return !storage_is_remote(&place->storage);
+	return !place->settings->kind->has_histories;
 }
 
 /* ---- checks ---- */
@@ -49,7 +49,7 @@ destination_check_directory(const Destination *place)
 	struct stat own, there;
 
 	if (faccessat(AT_FDCWD, place->storage.path, W_OK | X_OK, AT_EACCESS) != 0 ||
-		stat(place->storage.path, &there) != 0 || stat(place->staging, &own) != 0)
+		stat(place->storage.path, &there) != 0 || stat(place->settings->staging.path, &own) != 0)
 		return destination_fail(place, strerror(errno));
 	if (own.st_dev == there.st_dev && own.st_ino == there.st_ino)
 		return destination_fail(
@@ -93,7 +93,7 @@ destination_examine(Destination *place)
 	return SEND_DONE;
 }
 
-SendResult
+static SendResult
 destination_check(Destination *place)
 {
 	ArchiveView *view = place->view;
@@ -157,9 +157,9 @@ destination_settle_part(Destination *place, const ArchivedFile *part, const Part
 		return owner_refuse(place, OTHER_HISTORY);
 	(void) archived_name(part, name);
 	if (!is_read || there.magic != 0)
-		put = storage_put(&place->storage, directory, name, place->staging, false);
+		put = storage_put(&place->storage, directory, name, place->settings->staging.path, false);
 	if (put == PUT_FAILED && (is_read || destination_is_truncated(place, own)))
-		put = storage_put(&place->storage, directory, name, place->staging, true);
+		put = storage_put(&place->storage, directory, name, place->settings->staging.path, true);
 	if (put == PUT_FAILED)
 		return destination_result(place, false);
 	if (is_read || put == PUT_STORED)
@@ -177,11 +177,11 @@ destination_settle_part(Destination *place, const ArchivedFile *part, const Part
 	return SEND_DONE;
 }
 
-SendResult
+static SendResult
 destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t count)
 {
 	ArchiveView *view = place->view;
-	Storage staging = storage_directory(place->staging);
+	Storage staging = place->settings->staging;
 	char names[BATCH_PARTS_MAX * PART_NAME_BYTES + 1] = "", *end = names;
 	PartHeader own[BATCH_PARTS_MAX];
 	SendResult result = destination_is_flat(place) ? destination_examine(place) : SEND_DONE;
@@ -201,7 +201,8 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 		end += strlen(archived_name(&parts[i], end));
 		*end++ = '\n';
 	}
-	put = storage_put(&place->storage, view->history.name, names, place->staging, false);
+	put = storage_put(&place->storage, view->history.name, names, place->settings->staging.path,
+					  false);
 	view->is_shared = put == PUT_EXISTED;
 	/* Without a checksum, as with crypt, rclone skips any file of the same size. */
 	is_known = put == PUT_STORED && count == 1;
@@ -225,37 +226,48 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
  * failed for days.  Files from the future, which a wrong clock has stamped, do not count.
  */
 static bool
-destination_has_recent_backup(const Destination *place, const struct stat *own, uint64_t index)
+destination_has_recent_backup(const Destination *place, uint64_t taken_ns, uint64_t index)
 {
 	const Chain *chain = &place->view->chain;
-	uint64_t taken_ns = (uint64_t) own->st_mtim.tv_sec * NS_PER_S + (uint64_t) own->st_mtim.tv_nsec;
 
 	if (chain->base.last_index == 0 || chain->base.last_index > index)
 		return chain->base.last_index != 0;
 	if (chain->base.last_index < index &&
-		(place->is_wanted || chain->has_gap || chain_is_long(chain, place->replay_bytes_max)))
+		(place->is_wanted || chain->has_gap || chain_is_long(chain, place->settings->quota_bytes)))
 		return false;
-	return chain->base.stored_ns > taken_ns - Min(place->interval_ns / 2, taken_ns) &&
+	return chain->base.stored_ns > taken_ns - Min(place->settings->interval_ns / 2, taken_ns) &&
 		   chain->base.stored_ns <= clock_os.wall_ns(&clock_os);
 }
 
 /* On the data disk, the backup must also leave a reserve free. */
 static bool
-destination_has_space(const Destination *place, const struct stat *own, uint64_t bytes)
+destination_has_space(const Destination *place, uint64_t bytes)
 {
 	int directory = open(place->storage.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int64_t free_bytes = directory < 0 ? -1 : fs_free_bytes(directory);
-	struct stat there;
+	struct stat own, there;
 
-	if (free_bytes >= 0 && fstat(directory, &there) == 0 && there.st_dev == own->st_dev)
-		bytes += place->disk_reserve_bytes;
+	if (free_bytes >= 0 && fstat(directory, &there) == 0 &&
+		stat(place->settings->staging.path, &own) == 0 && there.st_dev == own.st_dev)
+		bytes += place->settings->reserve_bytes;
 	if (directory >= 0)
 		close(directory);
 	return free_bytes < 0 || (uint64_t) free_bytes >= bytes;
 }
 
+/* Completes the StorageEntry that has this name. */
+static bool
+destination_find_staged(void *arg, const StorageEntry *entry)
+{
+	StorageEntry *wanted = arg;
+
+	if (strcmp(entry->name, wanted->name) == 0)
+		*wanted = (StorageEntry){wanted->name, entry->bytes, entry->stored_ns};
+	return true;
+}
+
 static SendResult
-destination_store_backup(Destination *place, int from, uint64_t index)
+destination_store_backup(Destination *place, uint64_t index)
 {
 	const char *directory = place->view->history.name;
 	char name[PART_NAME_BYTES];
@@ -263,55 +275,64 @@ destination_store_backup(Destination *place, int from, uint64_t index)
 	MemberPosition position;
 	Unpacker *unpacker = NULL;
 	SendResult result;
-	struct stat own;
-	uint64_t bytes;
+	Storage staging = place->settings->staging;
+	StorageEntry own = {.name = place->file};
 
-	if (fstat(from, &own) != 0)
-		return destination_fail(place, strerror(errno));
-	if (destination_has_recent_backup(place, &own, index))
+	if (!storage_list(&staging, "", destination_find_staged, &own))
+		return destination_fail(place, staging.message);
+	if (destination_has_recent_backup(place, own.stored_ns, index))
 		return SEND_DONE;
 	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
-	place->read_position(&position);
+	place->settings->read_position(&position);
 	if (chain->read_failures > 0 && !position.is_leader && !destination_is_flat(place))
 		return destination_fail(
 			place, "another member's files are unreadable: check the password and permissions");
 	backup_name(name, index);
-	bytes = (uint64_t) own.st_size;
-	if (strcmp(name, place->file) != 0 && (unpacker = unpacker_open(from, &bytes)) == NULL)
+	if (strcmp(name, place->file) != 0 &&
+		(unpacker = unpacker_open(staging.path, own.name, &own.bytes)) == NULL)
 		return destination_fail(place, "the staged backup is corrupt or unreadable");
-	if (destination_is_flat(place) && !destination_has_space(place, &own, bytes))
+	if (destination_is_flat(place) && !destination_has_space(place, own.bytes))
 		result = destination_fail(place, "not enough disk space for the backup");
 	else if (unpacker != NULL)
 		result = destination_result(place, storage_put_stream(&place->storage, directory, name,
-															  bytes, unpacker_read, unpacker));
+															  own.bytes, unpacker_read, unpacker));
 	else
-		result = destination_result(place, storage_put(&place->storage, directory, name,
-													   place->staging, true) != PUT_FAILED);
+		result = destination_result(
+			place, storage_put(&place->storage, directory, name, staging.path, true) != PUT_FAILED);
 	unpacker_close(unpacker);
-	if (result == SEND_DONE && chain->read_failures == 0 && place->keep != 0 &&
-		place->interval_ns != 0 &&
-		!archived_expire(&place->storage, directory, place->interval_ns, place->keep))
+	if (result == SEND_DONE && chain->read_failures == 0 && place->settings->keep != 0 &&
+		place->settings->interval_ns != 0 &&
+		!archived_expire(&place->storage, directory, place->settings->interval_ns,
+						 place->settings->keep))
 		log_warn("could not remove expired archive files",
 				 LOG_TEXT("error", place->storage.message));
 	return result;
 }
 
-SendResult
+static SendResult
 destination_copy_backup(Destination *place, uint64_t index)
 {
-	char path[PATH_MAX + QUEUE_NAME_BYTES];
 	SendResult result = destination_is_flat(place) ? SEND_DONE : owner_locate(place);
-	int from;
 
 	if (result == SEND_DONE)
 		result = destination_examine(place);
-	if (result != SEND_DONE)
-		return result;
-	(void) snprintf(path, sizeof(path), "%s/%s", place->staging, place->file);
-	from = open(path, O_RDONLY | O_CLOEXEC);
-	if (from < 0)
-		return destination_fail(place, strerror(errno));
-	result = destination_store_backup(place, from, index);
-	close(from);
-	return result;
+	return result == SEND_DONE ? destination_store_backup(place, index) : result;
+}
+
+SendResult
+destination_run(Destination *place, const Job *job)
+{
+	if (job->kind == SEND_CHECK)
+		return destination_check(place);
+	if (job->kind == SEND_PARTS)
+		return destination_copy_parts(place, job->files, job->file_count);
+	if (job->kind == SEND_BACKUP)
+		return destination_copy_backup(place, job->files[0].last_index);
+	if (catalog_put_heartbeat(&place->storage, place->settings->token,
+							  place->view->history.sequence,
+							  catalog_heartbeat_s(place->settings->timeout_ns)))
+		return SEND_DONE;
+	log_warn("could not write the heartbeat to the archive",
+			 LOG_TEXT("error", place->storage.message));
+	return SEND_FAILED;
 }

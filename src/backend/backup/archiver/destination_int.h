@@ -21,7 +21,7 @@ static inline SendResult
 destination_fail(const Destination *place, const char *why)
 {
 	const char *directory =
-		storage_is_remote(&place->storage) ? place->view->history.name : place->storage.path;
+		place->settings->kind->has_histories ? place->view->history.name : place->storage.path;
 
 	if (place->file == NULL)
 		log_warn("cannot use the archive directory", LOG_TEXT("directory", directory),

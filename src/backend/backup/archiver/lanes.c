@@ -6,12 +6,6 @@
  */
 #include "rusd.h"
 
-#include <sys/wait.h>
-
-#include "base/activity/metrics.h"
-#include "base/ipc/positions.h"
-#include "base/ipc/process.h"
-#include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "lanes_int.h"
 
@@ -19,50 +13,64 @@
 #define DISCARD_PAUSE_NS (2 * NS_PER_S)
 /* The longest time between two checks of the archive. */
 #define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
-/* Requests cost money, so --archive-remote is checked only after this many --archive-timeouts. */
-#define REMOTE_CHECK_TIMEOUTS 12
 /* A follower lets the leader store a part first. */
 #define FOLLOWER_DELAY_NS (2 * NS_PER_S)
 /* A copy takes no further part beyond this size, and a follower defers no more. */
 #define BATCH_BYTES (UINT64_C(64) << 20)
-/* The pause between backups that replace lost files grows to these limits, or --backup-interval. */
+/* The first pause between backups that replace lost files. */
 #define FIRST_REPAIR_NS (60 * NS_PER_S)
-#define REMOTE_REPAIR_NS (600 * NS_PER_S)
-#define DIRECTORY_REPAIR_NS (24 * 3600 * NS_PER_S)
 /* A member campaigns once the archive has failed this often [archive-15]. */
 #define HOLD_FAILURES 3
 #define HOLD_CHECK_NS (5 * NS_PER_S)
 /* The longest wait for the check that confirms a gap. */
 #define GAP_CHECK_NS (5 * NS_PER_S)
+#define RETRY_DELAY_MAX_S 60
+/* The timeout of a copy: 10 minutes, plus 10 µs for each queued byte. */
+#define COPY_LIMIT_NS (600 * NS_PER_S)
+#define BYTE_LIMIT_NS UINT64_C(10000)
+/* A packed backup can be this much larger on its way. */
+#define PACKED_RATIO_MAX 16
 
-bool
-archiver_is_remote(void)
+/* The lanes are those of checks, parts, backups and heartbeats. */
+const ArchiveKind archive_kinds[] = {
+	[ARCHIVE_BY_COMMAND] = {{LANE_NONE, LANE_MAIN, LANE_MAIN, LANE_NONE}, .batch_parts = 1},
+	[ARCHIVE_TO_DIRECTORY] = {{LANE_MAIN, LANE_MAIN, LANE_MAIN, LANE_NONE},
+							  .batch_parts = BATCH_PARTS_MAX,
+							  .check_timeouts = 1,
+							  .repair_s = 24 * 3600},
+	/* Requests cost time and money. */
+	[ARCHIVE_TO_REMOTE] = {{LANE_MAIN, LANE_MAIN, LANE_BACKUP, LANE_HEARTBEAT},
+						   .batch_parts = BATCH_PARTS_MAX,
+						   .check_timeouts = 12,
+						   .repair_s = 600,
+						   .has_histories = true,
+						   .saves_requests = true},
+};
+
+static bool
+has_checks(const Archiver *archiver)
 {
-	return *config.archive_remote != '\0';
+	return archiver->settings.kind->lanes[SEND_CHECK] != LANE_NONE;
 }
 
 static uint64_t
-check_interval_ns(void)
+check_interval_ns(const Archiver *archiver)
 {
-	return Min((uint64_t) config.archive_timeout *
-				   (archiver_is_remote() ? REMOTE_CHECK_TIMEOUTS : 1),
+	return Min(archiver->settings.timeout_ns * archiver->settings.kind->check_timeouts,
 			   CHECK_INTERVAL_MAX_NS);
 }
 
-/* ---- the queue of files to copy ---- */
-
-void
-lanes_scan_queue(Archiver *archiver)
+/* [archive-15] */
+static void
+set_hold(Archiver *archiver, ArchiveHold hold)
 {
-	Status status = archive_queue_scan(my_fs, &archiver->queue);
-
-	archiver->scan_fails = status != RUSD_OK;
-	if (status != RUSD_OK)
-		archiver_fail("could not read the archive staging directory", status);
-	gauge_add(my_area, GAUGE_ARCHIVE_WAITING,
-			  (int64_t) (archiver->queue.bytes - archiver->reported_bytes));
-	archiver->reported_bytes = archiver->queue.bytes;
+	if (archiver->hold == ARCHIVE_HOLD_NONE)
+		return;
+	archiver->hold = hold;
+	archiver->check_at_ns = hold == ARCHIVE_HOLD_NONE ? 0 : archiver->facts.now_ns + HOLD_CHECK_NS;
 }
+
+/* ---- what to discard ---- */
 
 /*
  * Returns the file to discard, or NULL.  Successful copies drain the queue, so files are discarded
@@ -71,105 +79,49 @@ lanes_scan_queue(Archiver *archiver)
 static const char *
 find_excess(const Archiver *archiver)
 {
-	const ArchiveQueue *queue = &archiver->queue;
-	uint64_t now_ns = archiver_now_ns();
-	bool is_full = shm_disk_is_full(my_shm) && now_ns >= archiver->discard_at_ns;
+	const ArchiveQueue *queue = &archiver->facts.queue;
+	uint64_t now_ns = archiver->facts.now_ns;
+	bool is_full = archiver->facts.disk_is_full && now_ns >= archiver->discard_at_ns;
 
 	for (Lane lane = LANE_MAIN; lane <= LANE_BACKUP && queue->files > 0; lane++)
 	{
-		const Sending *sending = &archiver->lanes[lane];
+		const Job *job = &archiver->lanes[lane];
 
 		/* A backup can exceed any limit that suits the quota.  One failed copy must not cause a gap. */
-		if (sending->failures > 0 && (lane == LANE_MAIN || queue->has_backup) &&
-			(is_full || queue->part_bytes > (uint64_t) config.archive_keep_size))
+		if (job->failures > 0 && (lane == LANE_MAIN || queue->has_backup) &&
+			(is_full || queue->part_bytes > archiver->settings.keep_bytes))
 			return lane == LANE_MAIN ? queue->oldest : queue->backup;
-		if (is_full && sending->pid != 0 && now_ns >= sending->slow_ns)
-			return *sending->name != '\0' ? sending->name : queue->oldest;
+		if (is_full && job->is_running && now_ns >= job->began_ns + COPY_LIMIT_NS)
+			return *job->name != '\0' ? job->name : queue->oldest;
 	}
 	return NULL;
 }
 
-void
-lanes_discard_excess(Archiver *archiver)
-{
-	const char *name;
-
-	while (!stop_requested && (name = find_excess(archiver)) != NULL)
-	{
-		for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
-			if (strcmp(name, archiver->lanes[lane].name) == 0)
-				sending_stop(&archiver->lanes[lane]);
-		log_error("discarding a file that was not archived: too many files are awaiting archiving",
-				  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver->queue.bytes),
-				  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
-		count(my_area, COUNTER_ARCHIVE_LOST, 1);
-		archiver->discard_at_ns = archiver_now_ns() + DISCARD_PAUSE_NS;
-		schedule_request(&archiver->schedule);
-		if (archive_queue_remove(my_fs, name) != RUSD_OK)
-			return;
-		lanes_scan_queue(archiver);
-	}
-}
-
-/* ---- the hold at startup [archive-15] ---- */
-
-bool
-archiver_is_held(void)
-{
-	return atomic_load(&my_shm->positions->archive_hold) != ARCHIVE_HOLD_NONE;
-}
-
-static void
-set_hold(Archiver *archiver, ArchiveHold hold)
-{
-	if (!archiver_is_held())
-		return;
-	atomic_store(&my_shm->positions->archive_hold, hold);
-	archiver->check_at_ns = hold == ARCHIVE_HOLD_NONE ? 0 : archiver_now_ns() + HOLD_CHECK_NS;
-}
-
 /* ---- what to send ---- */
 
-/* Returns false if this member is replaying or joining, and so does not know its history yet. */
 static bool
-read_history(Archiver *archiver, uint64_t *id)
+lacks_first_backup(const Archiver *archiver)
 {
-	HistoryIdentity identity;
-
-	*id = 0;
-	if (*config.archive_command != '\0')
-		return true;
-	if (!identity_read(my_shm, &identity))
-		return false;
-	*id = identity.history.id;
-	if (*id == 0)
-		set_hold(archiver, ARCHIVE_HOLD_NONE);
-	/* The ID names the directory in a bucket. */
-	return identity.is_member && (*id != 0 || !archiver_is_remote());
-}
-
-bool
-lanes_lack_first_backup(const Archiver *archiver)
-{
-	return archiver_is_remote() && archiver->view.chain.is_own && !archiver->view.chain.has_backup;
+	return archiver->settings.kind->has_histories && archiver->view.chain.is_own &&
+		   !archiver->view.chain.has_backup;
 }
 
 /*
  * [archive-11]  Parts without a backup cannot be restored, and would prevent an automatic restore of
  * the previous history.  If the backup fails, that is what they should do.
  */
-bool
-lanes_await_backup(const Archiver *archiver)
+static bool
+parts_await_backup(const Archiver *archiver)
 {
-	return lanes_lack_first_backup(archiver) && !archiver->schedule.backup_fails &&
+	return lacks_first_backup(archiver) && !archiver->schedule.attempts.is_failing &&
 		   !archiver->fails[SEND_BACKUP];
 }
 
 static bool
 is_remote_follower(const Archiver *archiver)
 {
-	return archiver_is_remote() && archiver->own.has_leader && !archiver->own.is_leader &&
-		   !stop_requested;
+	return archiver->settings.kind->saves_requests && archiver->facts.own.has_leader &&
+		   !archiver->facts.own.is_leader && !archiver->facts.is_stopping;
 }
 
 /* [archive-16]  While another member stores the parts, a follower only verifies them, in batches. */
@@ -181,16 +133,14 @@ lanes_defer(const Archiver *archiver)
 }
 
 static uint32_t
-count_parts_to_send(Archiver *archiver, uint64_t now_ns)
+count_parts_to_send(Archiver *archiver)
 {
-	const ArchiveQueue *queue = &archiver->queue;
-	uint64_t end = UINT64_MAX, bytes = 0;
+	const ArchiveQueue *queue = &archiver->facts.queue;
+	uint64_t now_ns = archiver->facts.now_ns, end = UINT64_MAX, bytes = 0;
 	uint32_t count = 0;
 
-	if (queue->part_count == 0 || lanes_await_backup(archiver))
+	if (queue->part_count == 0 || parts_await_backup(archiver))
 		return 0;
-	if (*config.archive_command != '\0')
-		return 1;
 	/* A requested backup waits for a successful copy. */
 	if (is_remote_follower(archiver) && queue->part_bytes < BATCH_BYTES &&
 		queue->part_count < BATCH_PARTS_MAX && !schedule_is_pending(&archiver->schedule))
@@ -204,48 +154,155 @@ count_parts_to_send(Archiver *archiver, uint64_t now_ns)
 		}
 		end = now_ns >= archiver->ripe_ns ? archiver->ripe_index : 0;
 	}
-	while (count < queue->part_count && queue->parts[count].first_index < end &&
-		   bytes < BATCH_BYTES)
+	while (count < Min(queue->part_count, archiver->settings.kind->batch_parts) &&
+		   queue->parts[count].first_index < end && bytes < BATCH_BYTES)
 		bytes += queue->parts[count++].bytes;
 	return count;
 }
 
-/* Sets the job of an idle lane, or returns false. */
-static bool
-choose_job(Archiver *archiver, Lane lane, uint64_t history_id, uint64_t now_ns)
+bool
+lanes_need_backup(const Archiver *archiver)
 {
-	const ArchiveView *view = &archiver->view;
-	const ArchiveQueue *queue = &archiver->queue;
-	Sending *sending = &archiver->lanes[lane];
-	bool is_located = view->is_located && view->history.id == history_id;
-	bool is_ready = !archiver_is_remote() || (is_located && view->chain.is_own);
+	const ArchiveSettings *settings = &archiver->settings;
+	const Chain *chain = &archiver->view.chain;
 
-	sending->job = lane == LANE_MAIN     ? SEND_CHECK
-				   : lane == LANE_BACKUP ? SEND_BACKUP
-										 : SEND_HEARTBEAT;
-	if (lane == LANE_HEARTBEAT)
-		return is_located && !archiver->is_foreign && !stop_requested && !lanes_defer(archiver) &&
-			   now_ns >= archiver->heartbeat_at_ns;
-	if (lane == LANE_BACKUP)
-		return archiver_is_remote() && is_ready && queue->has_backup;
-	if (archiver_is_held())
-		return now_ns >= archiver->check_at_ns;
-	/* A backlog must not postpone the check, and a fault must show before the archive is needed. */
-	if (*config.archive_command == '\0' && (!is_ready || archiver->outdated_ns != 0 ||
-											(now_ns >= archiver->check_at_ns && !stop_requested)))
-		return true;
-	sending->part_count = count_parts_to_send(archiver, now_ns);
-	sending->job = SEND_PARTS;
-	if (archiver_is_remote() || !queue->has_backup)
-		return sending->part_count > 0;
-	/*
-	 * Parts go before an older backup during shutdown, because a backup is slow, and after a failure,
-	 * because the destination may have space only for a part.
-	 */
-	if (sending->part_count == 0 || (strcmp(queue->oldest, queue->backup) == 0 && !stop_requested &&
-									 !archiver->fails[SEND_BACKUP]))
-		sending->job = SEND_BACKUP;
-	return true;
+	return archiver->outdated_ns == 0 &&
+		   (lacks_first_backup(archiver) ||
+			((settings->kind->has_histories || settings->interval_ns != 0) && chain->is_own &&
+			 !lanes_defer(archiver) && chain_is_long(chain, settings->quota_bytes)));
+}
+
+/*
+ * In a shared lane, parts go before an older backup during shutdown, because a backup is slow, and
+ * after a failure, because the destination may have space only for a part.
+ */
+static bool
+backup_goes_first(const Archiver *archiver)
+{
+	const ArchiveQueue *queue = &archiver->facts.queue;
+
+	return archiver->settings.kind->lanes[SEND_BACKUP] == LANE_MAIN &&
+		   strcmp(queue->oldest, queue->backup) == 0 && !archiver->facts.is_stopping &&
+		   !archiver->fails[SEND_BACKUP];
+}
+
+/* In a shared lane, the first kind wins, so that no backlog postpones a check. */
+static bool
+job_is_due(Archiver *archiver, SendJob kind)
+{
+	const ArchiveFacts *facts = &archiver->facts;
+	const ArchiveView *view = &archiver->view;
+	uint64_t id = facts->identity.history.id;
+	bool has_histories = archiver->settings.kind->has_histories;
+	bool is_located = view->is_located && view->history.id == id;
+	bool is_ready = !has_histories || (is_located && view->chain.is_own);
+
+	/* A member that is replaying or joining does not know its history yet. */
+	if (has_checks(archiver) &&
+		(!facts->has_identity || !facts->identity.is_member || (has_histories && id == 0)))
+		return false;
+	if (archiver->hold != ARCHIVE_HOLD_NONE)
+		return kind == SEND_CHECK && facts->now_ns >= archiver->check_at_ns;
+	if (kind == SEND_CHECK)
+		return !is_ready || archiver->outdated_ns != 0 ||
+			   (facts->now_ns >= archiver->check_at_ns && !facts->is_stopping);
+	if (kind == SEND_PARTS)
+		return is_ready && !backup_goes_first(archiver) && count_parts_to_send(archiver) > 0;
+	if (kind == SEND_BACKUP)
+		return is_ready && facts->queue.has_backup;
+	return is_located && !archiver->is_foreign && !facts->is_stopping && !lanes_defer(archiver) &&
+		   facts->now_ns >= archiver->heartbeat_at_ns;
+}
+
+static void
+begin_job(Archiver *archiver, Job *job, SendJob kind)
+{
+	const ArchiveQueue *queue = &archiver->facts.queue;
+
+	*job = (Job){.is_running = true,
+				 .kind = kind,
+				 .history_id = archiver->facts.identity.history.id,
+				 .began_ns = archiver->facts.now_ns,
+				 .limit_ns = archiver->facts.now_ns + COPY_LIMIT_NS,
+				 .failures = job->failures};
+	if (kind == SEND_PARTS)
+	{
+		job->file_count = count_parts_to_send(archiver);
+		memcpy(job->files, queue->parts, job->file_count * sizeof(ArchivedFile));
+		(void) archived_name(&job->files[0], job->name);
+	}
+	else if (kind == SEND_BACKUP)
+	{
+		job->files[job->file_count++].last_index = queue->backup_index;
+		memcpy(job->name, queue->backup, sizeof(job->name));
+	}
+	if (job->file_count > 0)
+		job->limit_ns += queue->bytes * BYTE_LIMIT_NS *
+						 (strstr(job->name, PACKED_SUFFIX) != NULL ? PACKED_RATIO_MAX : 1);
+	if (archiver->outdated_ns != 0)
+		archiver->view.checks_unlisted = 0;
+}
+
+ArchiveAction
+lanes_next(Archiver *archiver)
+{
+	const ArchiveFacts *facts = &archiver->facts;
+	const char *excess = facts->is_stopping ? NULL : find_excess(archiver);
+	bool is_busy = archiver->hold == ARCHIVE_HOLD_CHECKING;
+
+	if (facts->own.has_leader || (facts->has_identity && facts->identity.history.id == 0))
+		set_hold(archiver, ARCHIVE_HOLD_NONE);
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+	{
+		Job *job = &archiver->lanes[lane];
+
+		if (job->is_running &&
+			(job->limit_ns == 0 || (excess != NULL && strcmp(excess, job->name) == 0)))
+		{
+			job->is_running = false;
+			return (ArchiveAction){ACTION_CANCEL, .lane = lane};
+		}
+		if (job->is_running && facts->now_ns >= job->limit_ns)
+			return (ArchiveAction){ACTION_TIMEOUT, .lane = lane};
+		is_busy |= job->is_running;
+	}
+	if (excess != NULL)
+	{
+		archiver->discard_at_ns = facts->now_ns + DISCARD_PAUSE_NS;
+		schedule_request(&archiver->schedule);
+		return (ArchiveAction){ACTION_DISCARD, .name = excess};
+	}
+	for (SendJob kind = SEND_CHECK; kind < SEND_JOB_COUNT; kind++)
+	{
+		Lane lane = archiver->settings.kind->lanes[kind];
+
+		if (lane == LANE_NONE || archiver->lanes[lane].is_running ||
+			facts->now_ns < archiver->lanes[lane].retry_ns || !job_is_due(archiver, kind))
+			continue;
+		begin_job(archiver, &archiver->lanes[lane], kind);
+		return (ArchiveAction){ACTION_START, .lane = lane};
+	}
+	return (ArchiveAction){ACTION_WAIT, .wait_ms = is_busy ? ARCHIVER_POLL_MS : ARCHIVER_IDLE_MS};
+}
+
+Destination
+lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
+{
+	const ArchiveQueue *queue = &archiver->facts.queue;
+	const Job *job = &archiver->lanes[lane];
+	uint64_t unsent = queue->part_count > 0 ? queue->parts[0].first_index : queue->next_index;
+
+	*view = archiver->view;
+	view->pause_ns = NS_PER_S / 10;
+	return (Destination){.settings = &archiver->settings,
+						 .storage = archiver->settings.storage,
+						 .view = view,
+						 .file = *job->name != '\0' ? job->name : NULL,
+						 .history_id = job->history_id,
+						 .sent_index = unsent - Min(unsent, 1),
+						 .is_held = archiver->hold != ARCHIVE_HOLD_NONE,
+						 .defers = lanes_defer(archiver),
+						 .is_wanted = archiver->schedule.is_wanted};
 }
 
 /* ---- what comes of it ---- */
@@ -254,11 +311,11 @@ choose_job(Archiver *archiver, Lane lane, uint64_t history_id, uint64_t now_ns)
 static void
 delay_next_repair(Archiver *archiver, uint64_t now_ns)
 {
-	uint64_t limit_ns = archiver_is_remote() ? REMOTE_REPAIR_NS : DIRECTORY_REPAIR_NS;
+	uint64_t limit_ns = archiver->settings.kind->repair_s * NS_PER_S;
 	uint64_t pause_ns = Max(4 * archiver->repair_pause_ns, FIRST_REPAIR_NS);
 
-	if (config.backup_interval != 0)
-		limit_ns = Min(limit_ns, (uint64_t) config.backup_interval);
+	if (archiver->settings.interval_ns != 0)
+		limit_ns = Min(limit_ns, archiver->settings.interval_ns);
 	if (now_ns - archiver->repair_at_ns > limit_ns)
 		pause_ns = FIRST_REPAIR_NS;
 	archiver->repair_pause_ns =
@@ -274,11 +331,12 @@ repair_gap(Archiver *archiver, uint64_t now_ns)
 
 	if (!archiver->view.chain.has_gap)
 		archiver->gap_checks = 0;
-	if (!archiver->view.chain.has_gap || archiver->outdated_ns != 0 || archiver->queue.has_backup ||
-		schedule->is_taking || schedule_is_pending(schedule))
+	if (!archiver->view.chain.has_gap || archiver->outdated_ns != 0 ||
+		archiver->facts.queue.has_backup || schedule->taking_ns != 0 ||
+		schedule_is_pending(schedule))
 		return;
 	if (++archiver->gap_checks == 1)
-		archiver->check_at_ns = now_ns + Min((uint64_t) config.archive_timeout, GAP_CHECK_NS);
+		archiver->check_at_ns = now_ns + Min(archiver->settings.timeout_ns, GAP_CHECK_NS);
 	else if (now_ns >= archiver->repair_at_ns)
 	{
 		log_warn("the archive lacks a backup or WAL parts: taking a backup");
@@ -291,137 +349,97 @@ repair_gap(Archiver *archiver, uint64_t now_ns)
 }
 
 static void
-on_check_done(Archiver *archiver, const Sending *sending, uint64_t now_ns)
+on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 {
-	if (archiver_is_held())
-		set_hold(archiver,
-				 archiver->view.is_superseded ? ARCHIVE_HOLD_SUPERSEDED : ARCHIVE_HOLD_NONE);
+	set_hold(archiver, archiver->view.is_superseded ? ARCHIVE_HOLD_SUPERSEDED : ARCHIVE_HOLD_NONE);
 	if (!archiver->view.chain.is_own)
 		return;
 	archiver->is_foreign = false;
-	archiver->check_at_ns = now_ns + check_interval_ns();
-	if (sending->began_ns >= archiver->outdated_ns)
+	archiver->check_at_ns = now_ns + check_interval_ns(archiver);
+	if (job->began_ns >= archiver->outdated_ns)
 		archiver->outdated_ns = 0;
 	/* Before that, this member can take no backup. */
-	if (archiver->own.has_leader)
+	if (archiver->facts.own.has_leader)
 		repair_gap(archiver, now_ns);
 }
 
 static void
-dequeue(const char *name)
+on_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 {
-	count(my_area, COUNTER_ARCHIVED, 1);
-	if (archive_queue_remove(my_fs, name) != RUSD_OK)
-		log_warn("could not remove an archived file: it will be archived again",
-				 LOG_TEXT("file", name));
-}
-
-static void
-on_copy_done(Archiver *archiver, const Sending *sending, uint64_t now_ns)
-{
-	char name[PART_NAME_BYTES];
-	uint64_t directory_id;
-
-	if (*config.archive_command == '\0' &&
-		(!archive_claim_load(my_fs, sending->history_id, &directory_id) ||
-		 directory_id != sending->view->directory_id))
-		archive_claim_save(my_fs, sending->history_id, sending->view->directory_id);
-	if (sending->job == SEND_BACKUP)
+	/* A new part shows life as well as a heartbeat does. */
+	if (job->kind == SEND_HEARTBEAT ||
+		(job->kind == SEND_PARTS && !archiver->view.is_shared && !archiver->view.is_superseded))
+	{
+		archiver->heartbeat_at_ns =
+			now_ns + catalog_heartbeat_s(archiver->settings.timeout_ns) * NS_PER_S;
+		archiver->fails[SEND_HEARTBEAT] = false;
+	}
+	archiver->schedule.copies_succeed |= job->kind == SEND_PARTS;
+	if (job->kind == SEND_PARTS)
+		archiver->defer_until_ns = now_ns + check_interval_ns(archiver);
+	if (job->kind == SEND_CHECK)
+		on_check_done(archiver, job, now_ns);
+	else if (job->kind == SEND_BACKUP)
 	{
 		schedule_note_copied(&archiver->schedule);
 		archiver->backlog_index = 0;
-		archiver->outdated_ns = *config.archive_command == '\0' ? now_ns : 0;
-		dequeue(sending->name);
+		archiver->outdated_ns = has_checks(archiver) ? now_ns : 0;
 	}
-	for (uint32_t i = 0; sending->job == SEND_PARTS && i < sending->part_count; i++)
-		dequeue(archived_name(&sending->parts[i], name));
-	lanes_scan_queue(archiver);
 }
 
-static void
-on_done(Archiver *archiver, const Sending *sending, uint64_t now_ns)
+void
+lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView *view)
 {
-	/* A new part shows life as well as a heartbeat does. */
-	if (sending->job == SEND_HEARTBEAT ||
-		(sending->job == SEND_PARTS && !archiver->view.is_shared && !archiver->view.is_superseded))
-	{
-		archiver->heartbeat_at_ns =
-			now_ns + catalog_heartbeat_s((uint64_t) config.archive_timeout) * NS_PER_S;
-		archiver->fails[SEND_HEARTBEAT] = false;
-	}
-	archiver->schedule.copies_succeed |= sending->job == SEND_PARTS;
-	if (sending->job == SEND_PARTS)
-		archiver->defer_until_ns = now_ns + check_interval_ns();
-	if (sending->job == SEND_CHECK)
-		on_check_done(archiver, sending, now_ns);
-	else if (sending->job != SEND_HEARTBEAT)
-		on_copy_done(archiver, sending, now_ns);
-}
+	Job *job = &archiver->lanes[lane];
+	uint64_t now_ns = archiver->facts.now_ns;
 
-static bool
-run_lane(Archiver *archiver, Lane lane)
-{
-	Sending *sending = &archiver->lanes[lane];
-	uint64_t now_ns = archiver_now_ns();
-	Destination place = {.view = &archiver->view,
-						 .defers = lanes_defer(archiver),
-						 .is_wanted = archiver->schedule.is_wanted};
-	SendResult result;
-
-	if (sending->pid == 0)
+	Assert(job->is_running && result != SEND_RUNNING && (view != NULL || result == SEND_FAILED));
+	job->is_running = false;
+	if (lane == LANE_MAIN && view != NULL)
+		archiver->view = *view;
+	if (result == SEND_UNDECIDED && view != NULL)
 	{
-		if (now_ns < sending->retry_ns || !read_history(archiver, &place.history_id) ||
-			!choose_job(archiver, lane, place.history_id, now_ns))
-			return false;
-		place.is_held = archiver_is_held();
-		if (archiver->outdated_ns != 0)
-			archiver->view.checks_unlisted = 0;
-		sending_begin(sending, place, &archiver->queue, now_ns);
+		job->retry_ns = now_ns + view->pause_ns;
+		return;
 	}
-	result = sending_poll(sending, now_ns);
-	if (lane == LANE_MAIN && sending->has_view)
-		archiver->view = *sending->view;
-	if (result == SEND_RUNNING || result == SEND_UNDECIDED)
-		return false;
-	archiver->fails[sending->job] = result == SEND_FAILED;
+	archiver->fails[job->kind] = result == SEND_FAILED;
 	if (result == SEND_DONE)
 	{
-		on_done(archiver, sending, now_ns);
-		return true;
+		job->failures = 0;
+		on_done(archiver, job, now_ns);
+		return;
 	}
-	count(my_area, COUNTER_ARCHIVE_FAILED, 1);
+	job->retry_ns =
+		now_ns + Min(UINT64_C(1) << Min(job->failures, 16), RETRY_DELAY_MAX_S) * NS_PER_S;
 	if (result == SEND_FOREIGN)
 	{
 		archiver->is_foreign = true;
 		archiver->view.chain.is_own = false;
 		archiver->check_at_ns = 0;
 	}
-	if (sending->failures >= HOLD_FAILURES && !archiver->view.is_superseded)
+	if (++job->failures >= HOLD_FAILURES && !archiver->view.is_superseded)
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
-	return false;
+}
+
+/* ---- shutdown ---- */
+
+void
+lanes_begin_drain(Archiver *archiver)
+{
+	if (archiver->lanes[LANE_MAIN].kind != SEND_PARTS)
+		archiver->lanes[LANE_MAIN].limit_ns = 0;
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		archiver->lanes[lane].retry_ns = archiver->lanes[lane].failures = 0;
 }
 
 bool
-lanes_are_busy(const Archiver *archiver)
+lanes_can_drain(const Archiver *archiver)
 {
-	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
-		if (archiver->lanes[lane].pid != 0)
-			return true;
-	return false;
-}
+	const ArchiveQueue *queue = &archiver->facts.queue;
 
-bool
-lanes_run(Archiver *archiver)
-{
-	bool made_progress = false;
-
-	/* Reaps the children that sending_stop() has killed. */
-	while (!lanes_are_busy(archiver) && waitpid(-1, NULL, WNOHANG) > 0)
-		continue;
-	archiver_read_position(&archiver->own);
-	if (archiver->own.has_leader)
-		set_hold(archiver, ARCHIVE_HOLD_NONE);
-	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
-		made_progress |= run_lane(archiver, lane);
-	return made_progress;
+	if (archiver->hold != ARCHIVE_HOLD_NONE || archiver->lanes[LANE_MAIN].failures > 0 ||
+		(archiver->view.watch.since_ns != 0 && !archiver->view.is_located))
+		return false;
+	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
+		   (queue->part_count > 0 && (!parts_await_backup(archiver) || archiver->outdated_ns != 0));
 }

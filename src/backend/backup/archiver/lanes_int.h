@@ -1,6 +1,8 @@
 /*
  * lanes_int.h
- *	  The state of the archiver process, which archiver.c and lanes.c share.
+ *	  The archiver's decisions, as a state machine without I/O, clocks, flags or shared memory.
+ *
+ * archiver.c supplies the facts and carries out the actions, and so does test/sim/archive.
  *
  * src/backend/backup/archiver/lanes_int.h
  */
@@ -8,38 +10,36 @@
 #define LANES_INT_H
 
 #include "archiver_int.h"
+#include "base/ipc/positions.h"
 
-/* Only --archive-remote uses all lanes, so that no upload or listing holds up parts or heartbeats. */
-typedef enum Lane
+typedef struct ArchiveFacts
 {
-	LANE_MAIN, /* its children alone update the view */
-	LANE_BACKUP,
-	LANE_HEARTBEAT,
-	LANE_COUNT
-} Lane;
+	uint64_t now_ns;
+	uint64_t wall_ns;
+	MemberPosition own;
+	bool has_identity; /* false during replay */
+	HistoryIdentity identity;
+	bool is_stopping;
+	bool disk_is_full;
+	ArchiveQueue queue;
+	bool staging_fails;   /* reading the queue, writing a part, or refreshing member/snap/db */
+	uint64_t unmarked_ns; /* since when entries have been waiting for a POINT, or 0 */
+} ArchiveFacts;
 
-/* Times are monotonic. */
+/* Times are monotonic.  The caller sets the first three fields, and keeps the facts current. */
 typedef struct Archiver
 {
-	Parts *parts;
-	ArchiveQueue queue;
+	ArchiveSettings settings;
+	ArchiveFacts facts;
+	ArchiveHold hold;
+
 	Schedule schedule;
-	Sending lanes[LANE_COUNT];
+	Job lanes[LANE_COUNT];
 	ArchiveView view;
-	MemberPosition own;
-	bool is_finishing;
-	uint64_t step_ns;
 	/* Each fails on its own, so that a part that is copied does not hide a backup that is not. */
 	bool fails[SEND_JOB_COUNT];
-	bool scan_fails;
-	bool part_fails;
-	bool is_foreign;         /* the archive was refused, and not accepted since */
-	uint64_t reported_bytes; /* the current value of GAUGE_ARCHIVE_WAITING */
-	uint64_t parts_at_ns;
+	bool is_foreign; /* the archive was refused, and not accepted since */
 	uint64_t discard_at_ns;
-	uint64_t unmarked;    /* the last value of parts_unmarked() */
-	uint64_t unmarked_ns; /* when `unmarked` last changed */
-	bool warned_leader;
 	uint64_t check_at_ns;
 	uint64_t outdated_ns; /* when a backup was copied that no check has seen, or 0 */
 	uint32_t gap_checks;  /* consecutive ones that found a gap */
@@ -56,15 +56,50 @@ typedef struct Archiver
 	RecoveryPoint archived;
 } Archiver;
 
-extern bool archiver_is_remote(void);
-extern bool archiver_is_held(void);
-extern void lanes_scan_queue(Archiver *archiver);
-extern void lanes_discard_excess(Archiver *archiver);
-extern bool lanes_lack_first_backup(const Archiver *archiver);
-extern bool lanes_await_backup(const Archiver *archiver);
+/* ---- lanes.c ---- */
+
+typedef struct ArchiveAction
+{
+	enum
+	{
+		ACTION_WAIT,
+		ACTION_START,   /* the job of the lane */
+		ACTION_CANCEL,  /* kill its child */
+		ACTION_TIMEOUT, /* the same, and finish the job as failed */
+		ACTION_DISCARD
+	} kind;
+	Lane lane;
+	const char *name; /* of the staged file to discard */
+	uint32_t wait_ms;
+} ArchiveAction;
+
+/* The caller carries out each action, until it gets ACTION_WAIT. */
+extern ArchiveAction lanes_next(Archiver *archiver);
+/* Prepares the argument for destination_run(), with a copy of the view in *view. */
+extern Destination lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view);
+/* `view` is NULL if the child was killed.  After SEND_DONE, the caller dequeues the job's files. */
+extern void lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView *view);
 extern bool lanes_defer(const Archiver *archiver);
-extern bool lanes_are_busy(const Archiver *archiver);
-/* Starts or polls the job of each lane.  Returns true if one has succeeded. */
-extern bool lanes_run(Archiver *archiver);
+extern bool lanes_need_backup(const Archiver *archiver);
+/* At shutdown, each lane gets one more attempt, for as long as lanes_can_drain() is true. */
+extern void lanes_begin_drain(Archiver *archiver);
+extern bool lanes_can_drain(const Archiver *archiver);
+
+/* ---- schedule.c ---- */
+
+/* If it returns true, the caller takes a backup, and passes the result to schedule_end_backup(). */
+extern bool schedule_begin_backup(Archiver *archiver, bool is_urgent);
+extern void schedule_end_backup(Schedule *schedule, Status status, uint64_t now_ns);
+
+/* ---- status.c ---- */
+
+typedef struct ArchiveStatus
+{
+	bool is_stopped, is_failing, is_behind;
+	bool restores;
+	RecoveryPoint archived; /* zeroed unless it restores */
+} ArchiveStatus;
+
+extern ArchiveStatus archiver_status(Archiver *archiver);
 
 #endif /* LANES_INT_H */

@@ -66,9 +66,9 @@ markers_check(Destination *place, bool has_files, bool claims)
 	HistoryIdentity own;
 	bool is_derived;
 
-	place->read_identity(&own);
+	place->settings->read_identity(&own);
 	(void) snprintf(markers.cluster.own, sizeof(markers.cluster.own), CLUSTER_OWNER "%016" PRIx64,
-					place->cluster_id);
+					place->settings->cluster_id);
 	(void) snprintf(markers.history.own, sizeof(markers.history.own), HISTORY_OWNER "%016" PRIx64,
 					own.history.id);
 	if (!storage_list(&place->storage, "", markers_note, &markers))
@@ -89,7 +89,7 @@ markers_check(Destination *place, bool has_files, bool claims)
 	if (own.history.id == 0 && markers.history.has_other)
 	{
 		/* Read after the directory: if this cluster had an ID by then, this member has tags [consensus-20]. */
-		place->read_identity(&own);
+		place->settings->read_identity(&own);
 		return term_is_tagged(own.log_term) ? SEND_UNDECIDED : owner_refuse(place, OTHER_HISTORY);
 	}
 	/* Only a bootstrapped cluster can have archived files before it had its ID. */

@@ -10,3 +10,4 @@ SERVER_OBJS += src/backend/backup/archiver/queue.o
 SERVER_OBJS += src/backend/backup/archiver/schedule.o
 SERVER_OBJS += src/backend/backup/archiver/sending.o
 SERVER_OBJS += src/backend/backup/archiver/position.o
+SERVER_OBJS += src/backend/backup/archiver/status.o

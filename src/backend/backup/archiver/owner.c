@@ -7,8 +7,6 @@
 #include "rusd.h"
 
 #include "base/port/clock.h"
-#include "base/utils/config.h"
-#include "base/utils/units.h"
 #include "destination_int.h"
 
 #define CHOOSE "rusdctl snapshot choose --archive-remote REMOTE:PATH DIRECTORY"
@@ -21,7 +19,7 @@ owner_leave_refusal(Destination *place, const char *directory)
 {
 	char name[PART_NAME_BYTES];
 
-	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->cluster_id);
+	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->settings->cluster_id);
 	return storage_touch(&place->storage, directory, name);
 }
 
@@ -58,7 +56,7 @@ owner_was_restored_last(const Destination *place, const Catalog *catalog)
 	CatalogRestores restores = catalog_restores(catalog, catalog->last_sequence, "");
 	MemberPosition own;
 
-	place->read_position(&own);
+	place->settings->read_position(&own);
 	return restores.has_later_start && own.revision >= restores.revision;
 }
 
@@ -82,7 +80,7 @@ static SendResult
 owner_await_predecessor(Destination *place, const Catalog *catalog)
 {
 	OwnerWatch *watch = &place->view->watch;
-	uint32_t period_s = catalog_heartbeat_s((uint64_t) config.archive_timeout);
+	uint32_t period_s = catalog_heartbeat_s(place->settings->timeout_ns);
 
 	if (place->view->exists || catalog->history_count == 0 || watch->state == OWNER_STOPPED ||
 		catalog->histories[catalog->history_count - 1].id == place->forced_from ||
@@ -102,11 +100,8 @@ owner_await_predecessor(Destination *place, const Catalog *catalog)
 }
 
 static bool
-owner_update_markers(ArchiveView *view, const Catalog *catalog)
+owner_update_markers(ArchiveView *view, const Catalog *catalog, const char *target)
 {
-	char target[CATALOG_NAME_BYTES];
-	uint64_t wall_ms = 0;
-
 	view->rehearsal_failed = catalog_marker_ns(catalog, MARKER_REHEARSAL_FAILED, "") != 0;
 	view->rehearsal_ns = Max(catalog_marker_ns(catalog, MARKER_REHEARSED, ""),
 							 catalog_marker_ns(catalog, MARKER_BEGUN, ""));
@@ -117,10 +112,7 @@ owner_update_markers(ArchiveView *view, const Catalog *catalog)
 			return false;
 	}
 	/* [restore-10] Records since when the cluster has been running with a recovery target. */
-	if (config.restore_to_revision == 0 && !time_parse(config.restore_to_time, &wall_ms))
-		return true;
-	(void) catalog_target(config.restore_to_revision, wall_ms, target);
-	return catalog_marker_ns(catalog, MARKER_TARGET, target) != 0 ||
+	return *target == '\0' || catalog_marker_ns(catalog, MARKER_TARGET, target) != 0 ||
 		   catalog_put_marker(catalog, MARKER_TARGET, target);
 }
 
@@ -133,7 +125,7 @@ owner_check_rivals(Destination *place, const Catalog *catalog)
 	MemberPosition own;
 	SendResult result;
 
-	place->read_position(&own);
+	place->settings->read_position(&own);
 	result = owner_await_predecessor(place, catalog);
 	view->is_located = result == SEND_DONE;
 	view->is_superseded = successor != NULL;
@@ -145,9 +137,10 @@ owner_check_rivals(Destination *place, const Catalog *catalog)
 				  " with the directory of the other",
 				  LOG_TEXT("directory", view->history.name),
 				  LOG_TEXT("other-directory", successor != NULL ? successor->name : ""));
-	return destination_result(place, (successor == NULL || !own.has_leader ||
-									  owner_leave_refusal(place, successor->name)) &&
-										 owner_update_markers(view, catalog));
+	return destination_result(
+		place,
+		(successor == NULL || !own.has_leader || owner_leave_refusal(place, successor->name)) &&
+			owner_update_markers(view, catalog, place->settings->target));
 }
 
 static SendResult
@@ -182,8 +175,8 @@ SendResult
 owner_locate(Destination *place)
 {
 	Catalog catalog;
-	SendResult result = destination_result(
-		place, catalog_read(&catalog, &place->storage, config.initial_cluster_token));
+	SendResult result =
+		destination_result(place, catalog_read(&catalog, &place->storage, place->settings->token));
 
 	if (result == SEND_DONE)
 		result = owner_examine(place, &catalog);

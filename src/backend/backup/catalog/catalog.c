@@ -12,6 +12,7 @@
 #include "base/port/clock.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
+#include "storage_int.h"
 
 #define HISTORY_FORMAT "%08" PRIu32 "-%016" PRIx64 "-%016" PRIx64
 #define MARKER_RESTORED "restored"
@@ -164,6 +165,25 @@ catalog_next_history(const Catalog *catalog, uint64_t id)
 	(void) snprintf(history.name, sizeof(history.name), HISTORY_FORMAT, history.sequence,
 					catalog->token, id);
 	return history;
+}
+
+bool
+catalog_choose(Storage *storage, const char *name, CatalogHistory *created)
+{
+	CatalogHistory named;
+	Catalog catalog;
+	uint64_t token;
+	bool good;
+
+	Check(catalog_parse_history(name, &named, &token));
+	good = catalog_read_by_digest(&catalog, storage, token);
+	/* A member whose directory was removed names the one that it would create. */
+	if (good && (catalog.history_count == 0 || (!catalog_find(&catalog, named.id, created) &&
+												created->sequence != named.sequence)))
+		good = storage_fail(storage, "it has no history %s", named.name);
+	*created = catalog_next_history(&catalog, named.id);
+	catalog_free(&catalog);
+	return good && storage_touch(storage, created->name, ARCHIVE_CHOSEN);
 }
 
 /* ---- markers ---- */

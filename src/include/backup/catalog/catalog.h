@@ -54,6 +54,7 @@ extern CatalogHistory catalog_next_history(const Catalog *catalog, uint64_t id);
  * this empty file.  Until that has a backup, the history's previous directory stands in for it.
  */
 #define ARCHIVE_CHOSEN "chosen"
+extern bool catalog_choose(Storage *storage, const char *name, CatalogHistory *created);
 
 /* Markers are empty files.  `detail` is "" except for MARKER_TARGET. */
 #define MARKER_BEGUN "begun"

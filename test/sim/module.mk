@@ -39,10 +39,13 @@ $(BUILD)/test/sim/test_raft_core: $(BUILD)/test/sim/test_raft_core.o $(CORE_OBJS
 $(BUILD)/test/sim/test_raft_scenarios: $(addprefix $(BUILD)/test/sim/,test_raft_scenarios.o scenario.o logplays.o memberplays.o witnessplays.o) $(CORE_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^
 
-SIM_PROGRAMS := $(addprefix $(BUILD)/test/sim/,simulator test_wal_crash test_raft_core test_raft_scenarios)
+$(BUILD)/test/sim/archive_simulator: $(patsubst %.c,$(BUILD)/%.o,$(wildcard test/sim/archive/*.c)) $(BUILD)/test/unit/fixtures/bolt_fixture.o $(BUILD)/librusd.a
+	$(CC) $(SANITIZE) $(LDFLAGS) -Wl,--wrap=log_write -o $@ $^ $(SERVER_LIBS)
+
+SIM_PROGRAMS := $(addprefix $(BUILD)/test/sim/,simulator archive_simulator test_wal_crash test_raft_core test_raft_scenarios)
 
 # The programs that catch mutations, in the build that has them.
 MUTATION_UNITS := $(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt))
 faults-build:
-	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS)))
+	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/archive_simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS)))
 .PHONY: faults-build

@@ -1,0 +1,310 @@
+/*
+ * bucket.c
+ *	  An in-memory storage back end with faults, and the coroutines that wait for it.
+ *
+ * test/sim/archive/bucket.c
+ */
+#include "rusd.h"
+
+#include "../../../src/backend/backup/catalog/storage_int.h"
+#include "world.h"
+
+#define STACK_BYTES (512 * 1024)
+
+/* ---- tasks ---- */
+
+static ucontext_t scheduler;
+static void *spare_stacks[SITES * (SITE_MEMBERS * LANE_COUNT + 1)];
+static size_t spare_count;
+
+static void
+task_main(void)
+{
+	world.task->body(world.task);
+	world.task->is_alive = false;
+}
+
+void
+task_start(Task *task, void (*body)(Task *task))
+{
+	Check(!task->is_alive && getcontext(&task->context) == 0);
+	task->stack = spare_count > 0 ? spare_stacks[--spare_count] : malloc(STACK_BYTES);
+	task->context.uc_stack = (stack_t){.ss_sp = task->stack, .ss_size = STACK_BYTES};
+	task->context.uc_link = &scheduler;
+	makecontext(&task->context, task_main, 0);
+	task->body = body;
+	task->is_alive = true;
+	task->is_killed = false;
+	task_resume(task);
+}
+
+void
+task_resume(Task *task)
+{
+	Check(world.task == NULL);
+	world.task = task;
+	Check(swapcontext(&scheduler, &task->context) == 0);
+	world.task = NULL;
+	if (!task->is_alive)
+		spare_stacks[spare_count++] = task->stack;
+}
+
+/* All its further requests fail without effect, so it ends at once and frees its memory. */
+void
+task_kill(Task *task)
+{
+	task->is_killed = true;
+	if (task->is_alive)
+		task_resume(task);
+	Check(!task->is_alive);
+}
+
+bool
+task_sleep(uint64_t ns)
+{
+	Task *task = world.task;
+
+	if (task != NULL && !task->is_killed)
+	{
+		task->wake_ns = world.now_ns + ns;
+		Check(swapcontext(&task->context, &scheduler) == 0);
+	}
+	return task == NULL || !task->is_killed;
+}
+
+/* ---- objects ---- */
+
+Objects
+objects_copy(const Objects *objects)
+{
+	Objects copy = {"memory", objects->count, seed_allocate(OBJECTS_MAX * sizeof(Object))};
+
+	for (uint32_t i = 0; i < objects->count; i++)
+		copy.items[i] = objects->items[i];
+	return copy;
+}
+
+Object *
+objects_find(const Objects *objects, const char *directory, const char *name)
+{
+	for (Object *object = objects->items; object < objects->items + objects->count; object++)
+		if (strcmp(object->name, name) == 0 && strcmp(object->directory, directory) == 0)
+			return object;
+	return NULL;
+}
+
+static void
+note_change(const Objects *objects, const Object *object, const char *verb)
+{
+	if (objects != &world.bucket || strncmp(object->name, "alive", 5) == 0)
+		return;
+	trace("%s %s/%s", verb, object->directory, object->name);
+	world.needs_check = true;
+	for (uint64_t id = 1; id <= world.history_count; id++)
+		world.histories[id].needs_check |=
+			strcmp(world.histories[id].promised_in, object->directory) == 0;
+}
+
+void
+objects_put(Objects *objects, const char *directory, Object object)
+{
+	Object *there = objects_find(objects, directory, object.name);
+
+	Check(objects->count < OBJECTS_MAX && strlen(directory) < sizeof(object.directory));
+	memcpy(object.directory, directory, strlen(directory) + 1);
+	object.stored_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;
+	*(there != NULL ? there : &objects->items[objects->count++]) = object;
+	note_change(objects, &object, "stores");
+}
+
+void
+objects_remove(Objects *objects, Object *object)
+{
+	if (object == NULL)
+		return;
+	note_change(objects, object, "removes");
+	*object = objects->items[--objects->count];
+}
+
+/* ---- the back end ---- */
+
+static Objects *
+objects_at(const char *path)
+{
+	return (Objects *) (uintptr_t) path;
+}
+
+static bool
+is_remote(const Storage *storage)
+{
+	return world.task != NULL && objects_at(storage->path) == &world.bucket;
+}
+
+/* A request can also fail after it has taken effect. */
+static bool
+responds(Storage *storage)
+{
+	if (is_remote(storage) &&
+		(world.weather == BUCKET_DOWN || (world.weather == BUCKET_FLAKY && percent(15))))
+		return storage_fail(storage, "service unavailable");
+	return true;
+}
+
+static bool
+request(Storage *storage, uint64_t weight)
+{
+	uint64_t ns = (50 + weight / MIB * 5) * MS;
+
+	if (!is_remote(storage))
+		return true;
+	if (world.weather == BUCKET_HANGS)
+	{
+		(void) task_sleep(3600 * NS_PER_S);
+		return storage_fail(storage, "timed out");
+	}
+	ns += below(4) * 50 * MS + (world.weather == BUCKET_SLOW ? (1 + weight / MIB) * NS_PER_S : 0);
+	return task_sleep(ns) && responds(storage);
+}
+
+static bool
+next_name(const char **names, char name[CATALOG_NAME_BYTES])
+{
+	size_t length = strcspn(*names, "\n");
+
+	Check(length < CATALOG_NAME_BYTES);
+	*(char *) mempcpy(name, *names, length) = '\0';
+	*names += length + ((*names)[length] == '\n');
+	return length > 0;
+}
+
+static bool
+memory_list(Storage *storage, const char *directory, StorageVisitor *visit, void *arg)
+{
+	const Objects *objects = objects_at(storage->path);
+	const char *seen[2 * HISTORIES_MAX];
+	size_t seen_count = 0;
+	bool good = request(storage, 0);
+
+	for (uint32_t i = 0; i < objects->count && good; i++)
+	{
+		const Object *object = &objects->items[i];
+		char name[CATALOG_NAME_BYTES];
+		size_t n = 0;
+
+		if (strcmp(object->directory, directory) == 0)
+			good = visit(arg,
+						 &(StorageEntry){object->name, object->content.length, object->stored_ns});
+		else if (*directory == '\0')
+		{
+			while (n < seen_count && strcmp(seen[n], object->directory) != 0)
+				n++;
+			if (n < seen_count)
+				continue;
+			Check(seen_count < lengthof(seen));
+			seen[seen_count++] = object->directory;
+			(void) snprintf(name, sizeof(name), "%s/", object->directory);
+			good = visit(arg, &(StorageEntry){.name = name});
+		}
+	}
+	return good && responds(storage);
+}
+
+static bool
+memory_get(Storage *storage, const char *directory, const char *names, uint64_t offset,
+		   uint64_t bytes, StorageSink *sink, void *arg)
+{
+	char name[CATALOG_NAME_BYTES];
+	bool good = request(storage, 0);
+
+	while (good && next_name(&names, name))
+	{
+		const Object *object = objects_find(objects_at(storage->path), directory, name);
+
+		/* rclone takes a failed HEAD for an absent object. */
+		if (object != NULL && offset < object->content.length && responds(storage))
+			good = sink(arg, object->content.data + offset,
+						Min(bytes, object->content.length - offset));
+	}
+	return good;
+}
+
+/* As in rclone, the files arrive in any order, and a failure does not stop the others. */
+static PutResult
+memory_put(Storage *storage, const char *directory, const char *names, const char *local,
+		   bool replaces)
+{
+	Object files[BATCH_PARTS_MAX];
+	char name[CATALOG_NAME_BYTES];
+	size_t count = 0;
+	bool good = request(storage, 0), has_failed = !good, has_stored = false;
+
+	while (good && next_name(&names, name))
+	{
+		const Object *file = objects_find(objects_at(local), "", name);
+
+		Check(file != NULL);
+		files[count++] = *file;
+	}
+	while (count > 0)
+	{
+		Object *file = &files[below(count)];
+		const Object *there = replaces ? NULL : objects_find(&world.bucket, directory, file->name);
+
+		if (there != NULL)
+			has_failed |=
+				there->content.length != file->content.length ||
+				memcmp(there->content.data, file->content.data, file->content.length) != 0;
+		else if (request(storage, file->weight))
+			objects_put(&world.bucket, directory, *file);
+		else
+			has_failed = true;
+		has_stored |= there == NULL;
+		*file = files[--count];
+	}
+	if (has_failed || !responds(storage))
+		return PUT_FAILED;
+	return has_stored ? PUT_STORED : PUT_EXISTED;
+}
+
+static bool
+memory_put_stream(Storage *storage, const char *directory, const char *name, uint64_t bytes,
+				  StorageSource *source, void *arg)
+{
+	Object object = {.weight = 0};
+
+	Check(bytes == 0 && source == NULL && arg == NULL && next_name(&name, object.name));
+	if (!request(storage, 0))
+		return false;
+	objects_put(&world.bucket, directory, object);
+	return responds(storage);
+}
+
+static bool
+memory_remove(Storage *storage, const char *directory, const char *names)
+{
+	char name[CATALOG_NAME_BYTES];
+	bool good = request(storage, 0);
+
+	if (!good || world.weather == BUCKET_KEEPS)
+		return storage_fail(storage, "access denied");
+	while (next_name(&names, name))
+	{
+		if (responds(storage))
+			objects_remove(&world.bucket, objects_find(&world.bucket, directory, name));
+		else
+			good = false;
+	}
+	return good;
+}
+
+Storage
+objects_storage(Objects *objects)
+{
+	static const StorageOps ops = {.list = memory_list,
+								   .get = memory_get,
+								   .put = memory_put,
+								   .put_stream = memory_put_stream,
+								   .remove = memory_remove};
+
+	return (Storage){.ops = &ops, .path = objects->path, .program = "memory"};
+}

@@ -1,0 +1,218 @@
+/*
+ * checks.c
+ *	  The invariants that hold after every step.  They judge by writes, and not by positions.
+ *
+ * test/sim/archive/checks.c
+ */
+#include "rusd.h"
+
+#include "world.h"
+
+/* Offsets in the name of a directory. */
+#define TOKEN_AT 9
+#define HISTORY_AT 26
+
+static bool
+has_token(const char *directory, const char *token)
+{
+	static char digests[lengthof(tokens)][17];
+	char *digest = digests[token == tokens[1]];
+
+	if (*digest == '\0')
+	{
+		Storage nothing = objects_storage(&(Objects){.count = 0});
+		Catalog catalog;
+
+		Check(catalog_read(&catalog, &nothing, token));
+		(void) snprintf(digest, sizeof(digests[0]), "%016" PRIx64, catalog.token);
+	}
+	return memcmp(directory + TOKEN_AT, digest, 16) == 0;
+}
+
+static bool
+is_in(const Object *object, uint64_t history_id, const char *token)
+{
+	return object->weight != 0 && (token == NULL || has_token(object->directory, token)) &&
+		   (history_id == 0 ||
+			strtoull(object->directory + HISTORY_AT + 14, NULL, 16) == history_id);
+}
+
+static bool
+has_files(uint64_t history_id, const char *token)
+{
+	for (uint32_t i = 0; i < world.bucket.count; i++)
+		if (is_in(&world.bucket.items[i], history_id, token))
+			return true;
+	return false;
+}
+
+Writes
+archived_writes(uint64_t history_id, const char *token)
+{
+	Writes all = {{0}};
+
+	for (uint32_t i = 0; i < world.bucket.count; i++)
+		if (is_in(&world.bucket.items[i], history_id, token))
+			all = writes_with(all, world.bucket.items[i].state);
+	return all;
+}
+
+bool
+has_promise(const char *token)
+{
+	for (uint64_t id = 1; id <= world.history_count; id++)
+		if (has_token(world.histories[id].promised_in, token))
+			return true;
+	return false;
+}
+
+static bool
+descends_from(uint64_t id, uint64_t ancestor)
+{
+	do
+		id = world.histories[id].parent;
+	while (id > ancestor);
+	return id == ancestor;
+}
+
+/* ---- restores ---- */
+
+/* The directory is restored by itself, to its end. */
+static void
+check_promise(const History *history)
+{
+	static Object files[OBJECTS_MAX];
+	Objects directory = {"memory", 0, files};
+	Storage storage = objects_storage(&directory);
+	Restored restored;
+
+	for (uint32_t i = 0; i < world.bucket.count; i++)
+	{
+		if (strcmp(world.bucket.items[i].directory, history->promised_in) != 0)
+			continue;
+		files[directory.count] = world.bucket.items[i];
+		files[directory.count++].directory[0] = '\0';
+	}
+	restored = files_restore(&(Catalog){.storage = &storage}, 0, PURPOSE_MANUAL, history);
+	if (restored.status != RUSD_OK || !writes_cover(restored.state, history->promised))
+		violation("archived restores", "%s does not reach entry %" PRIx64 ": %s",
+				  history->promised_in, history->promised_index, restored.message);
+}
+
+/* A descendant with another token may be a mere clone, so a warning is enough for its writes. */
+static void
+check_automatic_restore(const char *token)
+{
+	Storage storage = objects_storage(&world.bucket);
+	Writes owed = archived_writes(0, token);
+	Restored restored;
+	Catalog catalog;
+
+	Check(catalog_read(&catalog, &storage, token));
+	restored = files_restore(&catalog, 0, PURPOSE_UNATTENDED, NULL);
+	catalog_free(&catalog);
+	if (restored.status != RUSD_OK)
+		return;
+	for (uint64_t id = restored.history_id + 1; id <= world.history_count; id++)
+		if (!restored.has_warned && descends_from(id, restored.history_id))
+			owed = writes_with(owed, archived_writes(id, NULL));
+	if (!writes_cover(writes_with(restored.state, world.given_up), owed))
+		violation("no write is passed over", "the token %s restores history %" PRIx64, token,
+				  restored.history_id);
+}
+
+void
+check_bucket(void)
+{
+	if (world.has_lost)
+		return;
+	for (uint64_t id = 1; id <= world.history_count; id++)
+	{
+		if (world.histories[id].needs_check && world.histories[id].promised_index != 0)
+			check_promise(&world.histories[id]);
+		world.histories[id].needs_check = false;
+	}
+	for (size_t i = 0; i < lengthof(tokens) && world.needs_check; i++)
+		if (has_files(0, tokens[i]))
+			check_automatic_restore(tokens[i]);
+	world.needs_check = false;
+}
+
+/* ---- members ---- */
+
+static void
+check_hold(const Member *member)
+{
+	uint64_t own = member->site->cluster.history.id;
+
+	for (uint64_t id = own + 1; id <= world.history_count; id++)
+		if (descends_from(id, own) &&
+			(world.has_lost || writes_cover(writes_with(world.histories[id].origin, world.given_up),
+											member->archived_at_start)))
+			return;
+	if (!world.histories[own].lost_choice)
+		violation("held by descent only", "history %" PRIx64 " is superseded", own);
+}
+
+void
+check_member(Member *member, ArchiveHold previous)
+{
+	const Cluster *cluster = &member->site->cluster;
+	const char *directory = member->archiver.view.history.name;
+	History *history = &world.histories[cluster->history.id];
+	RecoveryPoint point = member->status.archived;
+	int order = strcmp(directory, history->promised_in);
+
+	if (member->archiver.hold == ARCHIVE_HOLD_SUPERSEDED && previous != ARCHIVE_HOLD_SUPERSEDED)
+		check_hold(member);
+	if (member->archiver.hold == ARCHIVE_HOLD_NONE)
+		history->active_ns = world.now_ns;
+	if (!member->archiver.view.is_located || member->archiver.is_foreign)
+		member->located_ns = 0;
+	else if (member->located_ns == 0)
+		member->located_ns = world.now_ns;
+	if (point.index == 0 || order < 0 || (order == 0 && point.index <= history->promised_index))
+		return;
+	if (point.revision != cluster->log[point.index].revision)
+		violation("archived restores", "entry %" PRIx64 " has another revision", point.index);
+	memcpy(history->promised_in, directory, sizeof(history->promised_in));
+	history->promised_ns = history->promised_ns != 0 ? history->promised_ns : world.now_ns;
+	history->promised_index = point.index;
+	history->promised = cluster->log[point.index].state;
+	history->needs_check = true;
+	check_bucket();
+}
+
+/* A history that has been stopped since its restore elects no leader, if the bucket responds. */
+void
+check_election(const Site *site)
+{
+	uint64_t own = site->cluster.history.id;
+
+	if (world.has_lost || world.weather != BUCKET_GOOD ||
+		world.weather_ns >= site->leader->started_ns)
+		return;
+	for (uint64_t id = own + 1; id <= world.history_count; id++)
+	{
+		const History *child = &world.histories[id];
+
+		if (child->parent == own && child->restored_ns > site->leader->idle_ns &&
+			child->restored_ns > world.histories[own].chosen_ns && child->promised_ns != 0 &&
+			child->promised_ns < site->leader->started_ns &&
+			!has_files(id, tokens[site->token == tokens[0]]))
+			violation("a replaced history is held", "history %" PRIx64 " has a leader", own);
+	}
+}
+
+/* The seed has found the archive silent since watched_ns. */
+void
+check_no_owner(const Site *site, uint64_t watched_ns)
+{
+	if (world.has_lost || world.weather != BUCKET_GOOD || world.weather_ns > watched_ns)
+		return;
+	for (const Site *other = world.sites; other < world.sites + SITES; other++)
+		if (other->leader != NULL && other->led_ns < watched_ns && other->leader->located_ns != 0 &&
+			other->leader->located_ns < watched_ns &&
+			has_token(other->leader->archiver.view.history.name, site->token))
+			violation("no restore next to the owner", "site %td is running", other - world.sites);
+}

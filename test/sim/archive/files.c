@@ -1,0 +1,168 @@
+/*
+ * files.c
+ *	  Parts and backups in their real formats, and a restore through the real reader.
+ *
+ * test/sim/archive/files.c
+ */
+#include "rusd.h"
+
+#include "../../unit/fixtures/bolt_fixture.h"
+#include "base/format/entry.h"
+#include "etcdformat/bolt/digest.h"
+#include "etcdformat/bolt/schema.h"
+#include "world.h"
+
+#define RECORD_BYTES_MAX 160
+#define META_WRITES "writes"
+
+Object
+file_part(const Cluster *cluster, uint64_t first, uint64_t last)
+{
+	size_t capacity = sizeof(PartHeader) + (last - first + 1) * RECORD_BYTES_MAX;
+	uint8_t *data = memset(seed_allocate(capacity), 0, capacity);
+	Object part = {.content = {data, sizeof(PartHeader)}, .state = cluster->log[last].state};
+	PartHeader header;
+
+	part_begin(&header, cluster->id);
+	for (uint64_t index = first; index <= last; index++)
+	{
+		const LogEntry *entry = &cluster->log[index];
+		WalRecordHeader record = {.index = index,
+								  .term = entry->term,
+								  .kind = entry->kind,
+								  .length = sizeof(EntryHeader)};
+		EntryPoint point = {
+			.wall_ms = entry->wall_ms, .index = index - 1, .revision = entry->revision};
+		uint8_t *payload = data + part.content.length + sizeof(record);
+
+		if (entry->kind == ENTRY_POINT)
+		{
+			memcpy(payload + record.length, &point, sizeof(point));
+			record.length += sizeof(point);
+		}
+		else if (entry->kind == ENTRY_PUT)
+			record.length += op_encode(payload + record.length, &(OpHeader){.kind = OP_PUT},
+									   (Bytes){&entry->write, 1}, (Bytes){0}, (Bytes){0});
+		memcpy(data + part.content.length, &record, sizeof(record));
+		part_add(&header, &record, payload);
+		part.content.length += wal_record_bytes(record.length);
+		part.weight += entry->weight;
+	}
+	Check(part.content.length <= capacity);
+	part_seal(&header);
+	memcpy(data, &header, sizeof(header));
+	part_name(part.name, first, last);
+	return part;
+}
+
+/* It has no keys, so a compaction shows its revision. */
+Object
+file_backup(const Cluster *cluster, uint64_t index)
+{
+	const LogEntry *entry = &cluster->log[index];
+	TestFile *file = memset(seed_allocate(sizeof(TestFile)), 0, sizeof(TestFile));
+	Object backup = {.content = {(const uint8_t *) file, sizeof(*file)},
+					 .weight = 16 * MIB,
+					 .state = entry->state};
+	uint8_t numbers[3][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
+	size_t length =
+		schema_put_revision(revision, &(SchemaRevision){.main = (uint64_t) entry->revision});
+	const TestPair pairs[] = {{SCHEMA_META_INDEX, (const char *) numbers[0], 8, false},
+							  {SCHEMA_META_FINISHED, (const char *) revision, length, false},
+							  {SCHEMA_META_CLUSTER, (const char *) numbers[1], 8, false},
+							  {SCHEMA_META_TERM, (const char *) numbers[2], 8, false},
+							  {META_WRITES, (const char *) &entry->state, sizeof(Writes), false}};
+	TestPair meta = {schema_bucket_names[SCHEMA_META], (const char *) bucket, 0, true};
+	Digest *digest = digest_begin();
+
+	schema_put_number(numbers[0], index);
+	schema_put_number(numbers[1], cluster->id);
+	schema_put_number(numbers[2], term_untagged(entry->term));
+	meta.value_length = file_small_bucket(bucket, pairs, lengthof(pairs));
+	for (uint64_t page = 0; page < 2; page++)
+		file_put_meta(file, page, page, 2);
+	file_put_leaf(file, 2, 0, &meta, 1);
+	digest_add(digest, file->pages, sizeof(file->pages));
+	digest_end(digest, file->digest);
+	backup_name(backup.name, index);
+	return backup;
+}
+
+/* ---- restoring ---- */
+
+typedef struct Replay
+{
+	Archive archive;
+	Writes state;
+	const History *promise;
+} Replay;
+
+static bool has_warned;
+
+static void
+note_warning(const char *text)
+{
+	has_warned = *text != '\0';
+}
+
+static void
+compare_with_promise(const Replay *replay, uint64_t index)
+{
+	const History *promise = replay->promise;
+
+	if (promise != NULL && index == promise->promised_index &&
+		memcmp(&replay->state, &promise->promised, sizeof(Writes)) != 0)
+		violation("archived restores", "%s has other writes up to entry %" PRIx64,
+				  promise->promised_in, index);
+}
+
+static Status
+apply_entry(void *arg, const WalRecordHeader *record)
+{
+	Replay *replay = arg;
+
+	if (record->kind == ENTRY_PUT)
+	{
+		uint8_t write = ((const uint8_t *) (record + 1))[sizeof(EntryHeader) + sizeof(OpHeader)];
+
+		replay->state.words[write / 64] |= UINT64_C(1) << write % 64;
+		replay->archive.revision++;
+	}
+	compare_with_promise(replay, record->index);
+	return RUSD_OK;
+}
+
+Restored
+files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose, const History *promise)
+{
+	Replay replay = {.archive = {.catalog = catalog,
+								 .target.revision = target,
+								 .purpose = purpose,
+								 .warn = note_warning,
+								 .skips_digest = true},
+					 .promise = promise};
+	Archive *archive = &replay.archive;
+	CatalogHistory source = {.id = 0};
+	Restored restored;
+	Bytes writes;
+
+	has_warned = false;
+	restored = (Restored){.status = archive_open(archive)};
+	if (restored.status == RUSD_OK)
+	{
+		Check(bolt_find(archive->file, schema_bucket_names[SCHEMA_META], META_WRITES, &writes) ==
+			  RUSD_OK);
+		memcpy(&replay.state, writes.data, sizeof(Writes));
+		compare_with_promise(&replay, archive->index);
+		archive->revision = (int64_t) schema_newest_revision(archive->file);
+		restored.status = archive_replay(archive, apply_entry, &replay);
+	}
+	(void) catalog_parse_history(archive->history, &source, &(uint64_t){0});
+	restored.history_id = source.id;
+	restored.state = replay.state;
+	restored.revision = archive->revision;
+	restored.has_warned = has_warned;
+	memcpy(restored.message, archive->message, sizeof(restored.message));
+	archive_close(archive);
+	return restored;
+}

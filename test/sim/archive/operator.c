@@ -1,0 +1,380 @@
+/*
+ * operator.c
+ *	  What the operator and the bucket do in one seed, and the final check that all waits end.
+ *
+ * test/sim/archive/operator.c
+ */
+#include "rusd.h"
+
+#include "world.h"
+
+/* Covers the timeout of a large upload that hangs, and the pause between backups after a loss. */
+#define SETTLE_S 30000
+
+const char *const tokens[2] = {"shop", "other"};
+
+static Restored snapshot_file;
+static Objects bucket_copy;
+static Cluster copied_cluster;
+static Volume copied_volumes[SITE_MEMBERS];
+
+static void
+each_member(Site *site, void (*act)(Member *member))
+{
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+		act(&site->members[i]);
+}
+
+static void
+give_up_all_but(uint64_t history_id, Writes kept, const char *token)
+{
+	world.given_up = writes_with(world.given_up, writes_without(archived_writes(0, token), kept));
+	for (uint64_t id = 1; id <= world.history_count; id++)
+		world.histories[id].lost_choice |= id != history_id;
+}
+
+static void
+choose(const char *directory)
+{
+	Storage storage = objects_storage(&world.bucket);
+	CatalogHistory created;
+
+	trace("chooses %s", directory);
+	if (!catalog_choose(&storage, directory, &created))
+	{
+		violation("every wait ends", "%s", storage.message);
+		return;
+	}
+	give_up_all_but(created.id, world.histories[created.id].latest, NULL);
+	world.histories[created.id].chosen_ns = world.now_ns;
+	/* The chosen members have yet to archive what only a descendant had. */
+	world.given_up = writes_with(world.given_up, writes_without(archived_writes(0, NULL),
+																archived_writes(created.id, NULL)));
+}
+
+/* ---- restores ---- */
+
+static void
+install(Site *site, const Restored *restored, uint64_t read_ns, const char *token)
+{
+	if (site->target != 0)
+		give_up_all_but(0, restored->state, token);
+	site_found(site, percent(70) ? 1 : SITE_MEMBERS, restored);
+	world.histories[world.history_count].restored_ns = read_ns;
+}
+
+/* As restore/recover.c: wait for silence, build, and look again before installing. */
+static void
+run_seed(Task *task)
+{
+	Site *site = task->member->site;
+	Storage storage = objects_storage(&world.bucket);
+	Restored built = {.status = RUSD_AGAIN};
+	OwnerWatch watch = {.since_ns = 0};
+	uint64_t read_ns = 0;
+
+	while (site->cluster.id == 0 && task_sleep(built.status == RUSD_OK ? MS : 5 * NS_PER_S))
+	{
+		Catalog catalog;
+		bool good =
+			catalog_read(&catalog, &storage, site->token) &&
+			catalog_watch_owner(&catalog, catalog_heartbeat_s(world.settings.timeout_ns), &watch);
+
+		if (!good)
+			watch.since_ns = 0;
+		if (!good || watch.state != OWNER_STOPPED)
+			built.status = RUSD_AGAIN;
+		else if (built.status != RUSD_OK)
+		{
+			check_no_owner(site, watch.since_ns);
+			read_ns = catalog.read_ns;
+			built = files_restore(&catalog, site->target, PURPOSE_UNATTENDED, NULL);
+		}
+		else if (catalog_put_restore(&catalog, built.revision += 1000, "latest"))
+		{
+			install(site, &built, read_ns, site->token);
+			each_member(site, member_start);
+		}
+		catalog_free(&catalog);
+	}
+}
+
+static Restored
+restore_now(const char *token, int64_t target, ArchivePurpose purpose)
+{
+	Storage storage = objects_storage(&world.bucket);
+	Restored restored;
+	Catalog catalog;
+
+	Check(catalog_read(&catalog, &storage, token));
+	restored = files_restore(&catalog, target, purpose, NULL);
+	catalog_free(&catalog);
+	return restored;
+}
+
+/* ---- steps ---- */
+
+#define STEPS(X)                                                                                   \
+	X(CRASH)                                                                                       \
+	X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND)       \
+		X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE)   \
+			X(REVERT_BUCKET) X(START) X(RECOVER)
+#define AS_SYMBOL(name) STEP_##name,
+#define AS_TEXT(name) #name,
+
+typedef enum Step
+{
+	STEPS(AS_SYMBOL) STEP_COUNT
+} Step;
+
+static uint32_t enabled_steps;
+
+static bool
+is_enabled(Step step)
+{
+	return (enabled_steps >> step & 1) != 0;
+}
+
+static void
+set_weather(Weather weather)
+{
+	world.weather_ns = weather != world.weather ? world.now_ns : world.weather_ns;
+	world.weather = weather;
+	trace("the bucket's state is %d", (int) weather);
+}
+
+static void
+lose_objects(void)
+{
+	Object chosen = world.bucket.items[below(world.bucket.count)];
+	uint64_t extent = below(4);
+
+	for (uint32_t i = world.bucket.count; i > 0; i--)
+	{
+		Object *object = &world.bucket.items[i - 1];
+
+		if (extent == 0 || (strcmp(object->directory, chosen.directory) == 0 &&
+							(extent == 1 || strcmp(object->name, chosen.name) == 0)))
+			objects_remove(&world.bucket, object);
+	}
+	world.has_lost = true;
+}
+
+/* The first call for a history copies its volumes, and the second returns to the copies. */
+static void
+revert_volumes(Site *site)
+{
+	History *history = &world.histories[site->cluster.history.id];
+	bool returns = copied_cluster.history.id == site->cluster.history.id;
+
+	each_member(site, member_crash);
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+	{
+		if (returns)
+			site->members[i].volume = copied_volumes[i];
+		copied_volumes[i] = site->members[i].volume;
+		copied_volumes[i].staging = objects_copy(&copied_volumes[i].staging);
+	}
+	if (returns)
+	{
+		Writes kept = copied_cluster.log[copied_cluster.last_index].state;
+
+		site->cluster = copied_cluster;
+		world.given_up = writes_with(world.given_up, writes_without(history->latest, kept));
+		history->latest = kept;
+	}
+	copied_cluster = site->cluster;
+	each_member(site, member_start);
+}
+
+static void
+replace_site(Step step, Site *site)
+{
+	const char *source = site->token;
+	Restored from = step == STEP_RESTORE_FILE ? snapshot_file : (Restored){.revision = 1};
+
+	site_destroy(site);
+	site->token = tokens[is_enabled(STEP_TOKEN) && percent(30)];
+	site->target =
+		is_enabled(STEP_TARGET) && percent(40) ? 1 + (int64_t) below(world.writes + 1) : 0;
+	if (step == STEP_RESTORE)
+		task_start(&site->seed, run_seed);
+	else if (step != STEP_RESTORE_BY_HAND)
+		site_found(site, percent(60) ? 1 : SITE_MEMBERS, &from);
+	else if ((from = restore_now(source, site->target, PURPOSE_MANUAL)).status == RUSD_OK)
+		install(site, &from, world.now_ns, source);
+	if (percent(90))
+		each_member(site, member_start);
+}
+
+static void
+step_on_member(Step step, Site *site, Member *member)
+{
+	const LogEntry *entry = &site->cluster.log[member->volume.last_index];
+	Site *other = step == STEP_FORCE ? site : &world.sites[below(SITES)];
+
+	if (percent(30))
+		snapshot_file = (Restored){.state = entry->state,
+								   .revision = entry->revision,
+								   .history_id = site->cluster.history.id};
+	if (step == STEP_CRASH)
+		member_crash(member);
+	else if (step == STEP_STOP)
+		member_stop(member);
+	else if (step == STEP_STOP_ALL || step == STEP_RESTART_ALL || step == STEP_TOKEN)
+		each_member(site, step == STEP_STOP_ALL ? member_stop : member_crash);
+	else if (step == STEP_REVERT_VOLUMES)
+		revert_volumes(site);
+	else if (step == STEP_FORCE || step == STEP_CLONE)
+	{
+		other->token = site->token;
+		site_force(other, member);
+		each_member(other, member_start);
+	}
+	if (step == STEP_TOKEN)
+		site->token = tokens[site->token == tokens[0]];
+	if (step == STEP_START || step == STEP_RESTART_ALL || step == STEP_TOKEN)
+		each_member(site, member_start);
+}
+
+static void
+take_step(Step step)
+{
+	static const char *const names[] = {STEPS(AS_TEXT)};
+	Site *site = &world.sites[percent(50) ? 0 : below(SITES)];
+	Object some = world.bucket.count > 0 ? world.bucket.items[below(world.bucket.count)]
+										 : (Object){.weight = 0};
+
+	trace("---- %s s%td", names[step], site - world.sites);
+	if (step == STEP_WEATHER || step == STEP_RECOVER)
+		set_weather(step == STEP_WEATHER ? (Weather) below(WEATHER_COUNT) : BUCKET_GOOD);
+	else if (STEP_BOOTSTRAP <= step && step <= STEP_RESTORE_FILE)
+		replace_site(step, site);
+	else if (step == STEP_CHOOSE && some.directory[0] != '\0')
+		choose(some.directory);
+	else if (step == STEP_LOSE && world.bucket.count > 0)
+		lose_objects();
+	else if (step == STEP_REVERT_BUCKET && bucket_copy.count == 0)
+		bucket_copy = objects_copy(&world.bucket);
+	else if (step == STEP_REVERT_BUCKET)
+	{
+		world.bucket = objects_copy(&bucket_copy);
+		world.has_lost = true;
+	}
+	else if (site->cluster.id != 0)
+		step_on_member(step, site, &site->members[below(site->cluster.size)]);
+}
+
+/* ---- the end ---- */
+
+static bool
+is_protected(const Site *site)
+{
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+	{
+		const ArchiveStatus *status = &site->members[i].status;
+
+		if (!site->members[i].is_up || status->is_stopped || status->is_failing ||
+			status->is_behind ||
+			status->archived.revision != site->cluster.log[site->cluster.last_index].revision)
+			return false;
+	}
+	return site->leader != NULL;
+}
+
+/* The only running site is protected by itself, or after the one choice that its messages name. */
+static void
+end_with_survivor(Site *site)
+{
+	/* Two checks notice a rival, and six any loss. */
+	uint64_t notice_s = (world.has_lost ? 7 : 2) * (12 * world.settings.timeout_ns / NS_PER_S + 3);
+	uint64_t end_ns = world.now_ns + SETTLE_S * NS_PER_S, troubled_ns = world.now_ns;
+	bool has_chosen = false, has_written = false;
+	Restored restored;
+
+	site->advice[0] = '\0';
+	while (world.now_ns < troubled_ns + notice_s * NS_PER_S && !world.has_failed)
+	{
+		each_member(site, member_start);
+		world_run(5);
+		if (site->leader != NULL && !has_written)
+			site_write(site);
+		has_written |= site->leader != NULL;
+		if (is_protected(site))
+			continue;
+		troubled_ns = world.now_ns;
+		if (site->advice[0] != '\0' && !has_chosen)
+			choose(site->advice);
+		has_chosen |= site->advice[0] != '\0';
+		if (world.now_ns > end_ns)
+			violation("every wait ends", "site %td stays unprotected", site - world.sites);
+	}
+	restored = restore_now(site->token, 0, PURPOSE_UNATTENDED);
+	if (restored.status != RUSD_OK ||
+		memcmp(&restored.state, &site->cluster.log[site->cluster.last_index].state,
+			   sizeof(Writes)) != 0)
+		violation("ok means restorable", "site %td gets history %" PRIx64 ": %s",
+				  site - world.sites, restored.history_id, restored.message);
+}
+
+/* With all volumes lost, a restore works at once, or after choosing the directory that it names. */
+static void
+end_without_data(const char *token)
+{
+	Restored restored = restore_now(token, 0, PURPOSE_UNATTENDED);
+	const char *advice = strstr(restored.message, "rusdctl snapshot choose");
+	const char *name = advice != NULL ? strstr(advice, " 000000") : NULL;
+	char directory[CATALOG_NAME_BYTES];
+
+	if (restored.status == RUSD_OK || world.has_lost || !has_promise(token))
+		return;
+	trace("%s", restored.message);
+	if (name != NULL)
+	{
+		(void) snprintf(directory, sizeof(directory), "%.42s", name + 1);
+		choose(directory);
+		restored = restore_now(token, 0, PURPOSE_UNATTENDED);
+	}
+	if (restored.status != RUSD_OK)
+		violation("every wait ends", "%s", restored.message);
+}
+
+/* Each seed enables some of the steps (swarm testing). */
+void
+operator_play(void)
+{
+	Site *survivor = &world.sites[below(2)];
+
+	snapshot_file = (Restored){.revision = 1};
+	bucket_copy.count = 0;
+	copied_cluster.history.id = 0;
+	enabled_steps = 1u << STEP_START | 1u << STEP_RECOVER;
+	for (Step step = STEP_CRASH; step < STEP_START; step++)
+		enabled_steps |= (uint32_t) percent(step >= STEP_REVERT_VOLUMES ? 15
+											: step == STEP_WEATHER      ? 70
+																		: 40)
+						 << step;
+	replace_site(STEP_BOOTSTRAP, &world.sites[0]);
+	for (uint64_t left = 4 + below(16); left > 0 && !world.has_failed; left--)
+	{
+		Step step;
+
+		world_run(below(percent(20) ? 80 : 12));
+		do
+			step = (Step) below(STEP_COUNT);
+		while (!is_enabled(step));
+		take_step(step);
+	}
+	world_run(below(30));
+	trace("---- the end, with s%td", survivor - world.sites);
+	set_weather(BUCKET_GOOD);
+	world.write_percent = 0;
+	for (Site *site = world.sites; site < world.sites + SITES; site++)
+		if (site != survivor || site->cluster.id == 0)
+			site_destroy(site);
+	if (survivor->cluster.id != 0)
+		end_with_survivor(survivor);
+	else
+		end_without_data(survivor->token);
+	site_destroy(survivor);
+}

@@ -1,0 +1,488 @@
+/*
+ * site.c
+ *	  Clusters and their members, which drive the real archiver as archiver.c does.
+ *
+ * test/sim/archive/site.c
+ */
+#include "rusd.h"
+
+#include "base/format/entry.h"
+#include "world.h"
+
+/* ---- the Raft log ---- */
+
+static LogEntry *
+append(Site *site, uint32_t kind)
+{
+	Cluster *cluster = &site->cluster;
+	LogEntry *entry = &cluster->log[++cluster->last_index];
+
+	Check(cluster->last_index < ENTRIES_MAX);
+	*entry = (LogEntry){.term = cluster->term,
+						.kind = kind,
+						.weight = 100,
+						.wall_ms = clock_os.wall_ns(&clock_os) / MS,
+						.revision = entry[-1].revision,
+						.state = entry[-1].state};
+	for (Member *member = site->members; member < site->members + cluster->size; member++)
+	{
+		if (!member->is_up || member->stop_ns != 0)
+			continue;
+		member->volume.last_index = cluster->last_index;
+		member->volume.tail = 0;
+	}
+	return entry;
+}
+
+static void
+begin_term(Site *site)
+{
+	site->cluster.term =
+		term_tagged(term_untagged(site->cluster.term) + 1, 1 + (uint32_t) below(1 << 23));
+	(void) append(site, ENTRY_EMPTY);
+}
+
+/* The store grows up to its quota, and takes as much again for its WAL. */
+static int64_t
+free_bytes(const Member *member)
+{
+	uint64_t used = QUOTA_BYTES + Min(member->volume.last_index * 2 * MIB, QUOTA_BYTES);
+
+	return (int64_t) (world.volume_bytes - used - member->archiver.facts.queue.bytes);
+}
+
+void
+site_write(Site *site)
+{
+	LogEntry *entry = append(site, ENTRY_PUT);
+
+	Check(world.writes < WRITES_MAX);
+	entry->write = (uint8_t) world.writes++;
+	entry->state.words[entry->write / 64] |= UINT64_C(1) << entry->write % 64;
+	entry->revision++;
+	entry->weight += percent(world.heavy_percent) ? below(16 * MIB) : 0;
+	world.histories[site->cluster.history.id].latest = entry->state;
+	if (free_bytes(site->leader) < 0 && world.now_ns > site->led_ns + NS_PER_S)
+		violation("no refused write", "the backlog of site %td fills its volume",
+				  site - world.sites);
+}
+
+static bool
+may_campaign(const Member *member)
+{
+	ArchiveHold hold = member->archiver.hold;
+
+	return hold == ARCHIVE_HOLD_NONE ||
+		   (hold == ARCHIVE_HOLD_CHECKING && world.now_ns >= member->started_ns + ARCHIVE_HOLD_NS);
+}
+
+static void
+site_tick(Site *site)
+{
+	Cluster *cluster = &site->cluster;
+	Member *candidate = &site->members[below(cluster->size)];
+	uint64_t unmarked = 0;
+	uint32_t voters = 0;
+
+	for (uint32_t i = 0; i < cluster->size; i++)
+		voters += site->members[i].is_up && site->members[i].stop_ns == 0;
+	if (2 * voters <= cluster->size)
+		site->leader = NULL;
+	else if (site->leader == NULL && candidate->is_up && candidate->stop_ns == 0 &&
+			 may_campaign(candidate) && candidate->volume.last_index == cluster->last_index)
+	{
+		site->leader = candidate;
+		site->led_ns = world.now_ns;
+		trace("s%td elects m%td", site - world.sites, candidate - site->members);
+		check_election(site);
+		begin_term(site);
+	}
+	if (site->leader == NULL)
+		return;
+	for (uint32_t i = 0; i < cluster->size; i++)
+		if (site->members[i].is_up && site->members[i].started_ns + NS_PER_S >= world.now_ns)
+			(void) append(site, ENTRY_EMPTY);
+	if (world.writes < WRITES_MAX - 8 && percent(world.write_percent))
+		site_write(site);
+	for (uint64_t i = cluster->last_index; i > 0 && cluster->log[i].kind != ENTRY_POINT; i--)
+		unmarked += cluster->log[i].weight;
+	if (unmarked >= 16 * MIB ||
+		(unmarked > 0 && world.now_ns >= site->part_ns + world.settings.timeout_ns))
+	{
+		(void) append(site, ENTRY_POINT);
+		site->part_ns = world.now_ns;
+	}
+}
+
+/* ---- facts ---- */
+
+static MemberPosition
+position_of(const Member *member)
+{
+	const Site *site = member->site;
+	uint64_t index = member->volume.last_index;
+	const LogEntry *entry = &site->cluster.log[index];
+	bool has_leader = site->leader != NULL && member->stop_ns == 0;
+
+	return (MemberPosition){.applied = {index, entry->term},
+							.revision = entry->revision,
+							.last_index = index + member->volume.tail,
+							.election_term =
+								term_untagged(has_leader ? site->cluster.term : entry->term),
+							.has_leader = has_leader,
+							.is_leader = site->leader == member,
+							.is_ready = has_leader && index == site->cluster.last_index};
+}
+
+static void
+read_position(MemberPosition *position)
+{
+	*position = position_of(world.task->member);
+}
+
+static int
+compare_names(const void *a, const void *b)
+{
+	return strcmp(((const Object *) a)->name, ((const Object *) b)->name);
+}
+
+static void
+scan_queue(Member *member)
+{
+	Objects *staging = &member->volume.staging;
+	ArchiveQueue *queue = &member->archiver.facts.queue;
+
+	*queue = (ArchiveQueue){.files = staging->count, .next_index = member->volume.next_index};
+	qsort(staging->items, staging->count, sizeof(Object), compare_names);
+	for (const Object *object = staging->items; object < staging->items + staging->count; object++)
+	{
+		ArchivedFile file;
+
+		Check(archived_parse(&(StorageEntry){object->name, object->weight, 0}, &file));
+		memcpy(queue->oldest, staging->items[0].name, sizeof(queue->oldest));
+		queue->bytes += file.bytes;
+		queue->part_bytes += file.is_backup ? 0 : file.bytes;
+		if (file.is_backup)
+			queue->has_backup =
+				backup_parse(archived_name(&file, queue->backup), &queue->backup_index);
+		else if (queue->part_count < BATCH_PARTS_MAX)
+			queue->parts[queue->part_count++] = file;
+	}
+}
+
+static void
+read_facts(Member *member)
+{
+	ArchiveFacts *facts = &member->archiver.facts;
+
+	facts->now_ns = world.now_ns;
+	facts->wall_ns = clock_os.wall_ns(&clock_os);
+	facts->own = position_of(member);
+	facts->has_identity = true;
+	facts->identity =
+		(HistoryIdentity){.history = member->site->cluster.history, .is_member = true};
+	facts->is_stopping = member->stop_ns != 0;
+	facts->disk_is_full = free_bytes(member) <= 0;
+}
+
+/* ---- actions ---- */
+
+static bool
+stage(Member *member, Object file, uint64_t reserve_bytes)
+{
+	if (free_bytes(member) < (int64_t) (file.weight + reserve_bytes))
+		return false;
+	objects_put(&member->volume.staging, "", file);
+	return true;
+}
+
+static bool
+make_part(Member *member)
+{
+	const Cluster *cluster = &member->site->cluster;
+	Volume *volume = &member->volume;
+	uint64_t first = Max(volume->next_index, 1), last = first;
+
+	while (last < volume->last_index && cluster->log[last].kind != ENTRY_POINT)
+		last++;
+	if (last > volume->last_index ||
+		(cluster->log[last].kind != ENTRY_POINT && member->stop_ns == 0) ||
+		!stage(member, file_part(cluster, first, last), 0))
+		return false;
+	volume->next_index = last + 1;
+	scan_queue(member);
+	return true;
+}
+
+static void
+dequeue(Member *member, const char *name)
+{
+	objects_remove(&member->volume.staging, objects_find(&member->volume.staging, "", name));
+	scan_queue(member);
+}
+
+static void
+run_job(Task *task)
+{
+	task->result = destination_run(&task->place, &task->job);
+}
+
+static void
+start_job(Member *member, Lane lane)
+{
+	const RootHistory *history = &member->site->cluster.history;
+	Task *task = &member->tasks[lane];
+
+	task->member = member;
+	task->job = member->archiver.lanes[lane];
+	task->place = lanes_describe(&member->archiver, lane, &task->view);
+	task->place.was_claimed = member->volume.claimed == history->id;
+	task->place.forced_from = member->volume.claimed == history->parent ? history->parent : 0;
+	task_start(task, run_job);
+}
+
+static void
+collect_jobs(Member *member)
+{
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+	{
+		const Task *task = &member->tasks[lane];
+		char name[PART_NAME_BYTES];
+
+		if (!member->archiver.lanes[lane].is_running || task->is_alive)
+			continue;
+		lanes_finish(&member->archiver, lane, task->result, &task->view);
+		for (uint32_t i = 0; i < task->job.file_count && task->result == SEND_DONE; i++)
+		{
+			member->volume.claimed = task->job.history_id;
+			dequeue(member, i == 0 ? task->job.name : archived_name(&task->job.files[i], name));
+		}
+	}
+}
+
+static void
+run_lanes(Member *member)
+{
+	ArchiveAction action;
+
+	for (read_facts(member); (action = lanes_next(&member->archiver)).kind != ACTION_WAIT;
+		 read_facts(member))
+	{
+		if (action.kind == ACTION_START)
+			start_job(member, action.lane);
+		else if (action.kind == ACTION_DISCARD)
+		{
+			trace("s%td discards %s", member->site - world.sites, action.name);
+			dequeue(member, action.name);
+		}
+		else
+			task_kill(&member->tasks[action.lane]);
+		if (action.kind == ACTION_TIMEOUT)
+			lanes_finish(&member->archiver, action.lane, SEND_FAILED, NULL);
+	}
+}
+
+static void
+member_step(Member *member)
+{
+	Archiver *archiver = &member->archiver;
+	ArchiveHold hold = archiver->hold;
+
+	read_facts(member);
+	collect_jobs(member);
+	if (member->stop_ns != 0 && (world.now_ns >= member->stop_ns || !lanes_can_drain(archiver)))
+	{
+		member_crash(member);
+		return;
+	}
+	if (member->stop_ns == 0 && schedule_begin_backup(archiver, lanes_need_backup(archiver)))
+	{
+		bool fits = stage(member, file_backup(&member->site->cluster, member->volume.last_index),
+						  world.settings.reserve_bytes);
+
+		schedule_end_backup(&archiver->schedule, fits ? RUSD_OK : RUSD_NO_ROOM, world.now_ns);
+		scan_queue(member);
+	}
+	do
+		run_lanes(member);
+	while (make_part(member));
+	member->volume.backup_ns = archiver->schedule.durable_ns;
+	member->status = archiver_status(archiver);
+	member->wake_ns = world.now_ns + ARCHIVER_IDLE_MS * MS;
+	check_member(member, hold);
+}
+
+/* ---- starting and stopping ---- */
+
+void
+member_start(Member *member)
+{
+	Site *site = member->site;
+	Archiver *archiver = &member->archiver;
+
+	if (member->is_up)
+		return;
+	*archiver = (Archiver){.settings = world.settings,
+						   .hold = ARCHIVE_HOLD_CHECKING,
+						   .schedule = schedule_begin(member->volume.backup_ns, world.now_ns)};
+	archiver->settings.staging = objects_storage(&member->volume.staging);
+	archiver->settings.cluster_id = site->cluster.id;
+	archiver->settings.token = site->token;
+	archiver->settings.read_position = read_position;
+	member->is_up = true;
+	member->started_ns = member->wake_ns = world.now_ns;
+	member->idle_ns = world.histories[site->cluster.history.id].active_ns;
+	member->archived_at_start = archived_writes(site->cluster.history.id, NULL);
+	member->status = (ArchiveStatus){.restores = false};
+	/* A Raft snapshot leaves a gap in its parts. */
+	if (site->leader != NULL && member->volume.last_index < site->cluster.last_index && percent(30))
+	{
+		member->volume.last_index = site->cluster.last_index;
+		member->volume.tail = 0;
+		member->volume.next_index = site->cluster.last_index + 1;
+		schedule_request(&archiver->schedule);
+		member->volume.backup_ns = archiver->schedule.durable_ns;
+	}
+	scan_queue(member);
+}
+
+void
+member_stop(Member *member)
+{
+	if (!member->is_up || member->stop_ns != 0)
+		return;
+	member->stop_ns = world.now_ns + 8 * NS_PER_S;
+	member->wake_ns = world.now_ns;
+	if (member->site->leader == member)
+		member->site->leader = NULL;
+	while (make_part(member))
+		continue;
+	lanes_begin_drain(&member->archiver);
+}
+
+void
+member_crash(Member *member)
+{
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		task_kill(&member->tasks[lane]);
+	member->is_up = false;
+	member->stop_ns = 0;
+	if (member->site->leader != member)
+		return;
+	member->site->leader = NULL;
+	member->volume.tail = percent(30) ? below(30) : 0;
+}
+
+void
+site_destroy(Site *site)
+{
+	for (uint32_t i = 0; i < SITE_MEMBERS; i++)
+		member_crash(&site->members[i]);
+	task_kill(&site->seed);
+	site->cluster = (Cluster){.id = 0};
+}
+
+static void
+begin_history(Site *site, uint64_t parent)
+{
+	Writes state = site->cluster.log[site->cluster.last_index].state;
+
+	Check(++world.history_count < HISTORIES_MAX);
+	site->cluster.history.id = world.history_count;
+	world.histories[world.history_count] =
+		(History){.parent = parent, .origin = state, .latest = state};
+	trace("s%td begins history %" PRIx64 " from %" PRIx64 " with the token %s", site - world.sites,
+		  world.history_count, parent, site->token);
+}
+
+void
+site_found(Site *site, uint32_t size, const Restored *from)
+{
+	site->cluster = (Cluster){.id = world.history_count + 1,
+							  .size = size,
+							  .log = seed_allocate(ENTRIES_MAX * sizeof(LogEntry))};
+	site->cluster.log[0] = (LogEntry){.revision = from->revision, .state = from->state};
+	begin_history(site, from->history_id);
+	for (uint32_t i = 0; i < size; i++)
+		site->members[i].volume = (Volume){.staging = objects_copy(&(Objects){.count = 0})};
+}
+
+/* The survivor may belong to another site, whose disk is cloned. */
+void
+site_force(Site *site, const Member *survivor)
+{
+	Cluster cluster = survivor->site->cluster;
+	Volume volume = survivor->volume;
+
+	site_destroy(site);
+	cluster.log = memcpy(seed_allocate(ENTRIES_MAX * sizeof(LogEntry)), cluster.log,
+						 (volume.last_index + 1) * sizeof(LogEntry));
+	cluster.last_index = volume.last_index;
+	cluster.term = cluster.log[volume.last_index].term;
+	cluster.size = 1;
+	cluster.history.parent = cluster.history.id;
+	site->cluster = cluster;
+	for (; volume.tail > 0; volume.tail--)
+		(void) append(site, ENTRY_EMPTY);
+	begin_term(site);
+	begin_history(site, cluster.history.id);
+	volume.last_index = site->cluster.last_index;
+	volume.staging = objects_copy(&volume.staging);
+	site->members[0].volume = volume;
+}
+
+/* ---- time ---- */
+
+/* Returns true if the task has just ended. */
+static bool
+advance_task(Task *task, uint64_t *next_ns)
+{
+	bool is_due = task->is_alive && task->wake_ns <= world.now_ns;
+
+	if (is_due)
+	{
+		task_resume(task);
+		check_bucket();
+	}
+	if (task->is_alive)
+		*next_ns = Min(*next_ns, task->wake_ns);
+	return is_due && !task->is_alive;
+}
+
+static void
+advance_member(Member *member, uint64_t *next_ns)
+{
+	bool is_due = member->wake_ns <= world.now_ns;
+
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		is_due |= advance_task(&member->tasks[lane], next_ns);
+	if (is_due)
+		member_step(member);
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT && is_due; lane++)
+		(void) advance_task(&member->tasks[lane], next_ns);
+	if (member->is_up)
+		*next_ns = Min(*next_ns, member->wake_ns);
+}
+
+void
+world_run(uint64_t seconds)
+{
+	uint64_t end_ns = world.now_ns + seconds * NS_PER_S + below(20) * 50 * MS;
+
+	check_bucket();
+	while (world.now_ns < end_ns && !world.has_failed)
+	{
+		uint64_t next_ns = Min((world.now_ns / NS_PER_S + 1) * NS_PER_S, end_ns);
+
+		for (Site *site = world.sites; site < world.sites + SITES; site++)
+		{
+			(void) advance_task(&site->seed, &next_ns);
+			if (site->cluster.id != 0 && world.now_ns % NS_PER_S == 0)
+				site_tick(site);
+			for (uint32_t i = 0; i < site->cluster.size; i++)
+				if (site->members[i].is_up)
+					advance_member(&site->members[i], &next_ns);
+		}
+		world.now_ns = next_ns;
+	}
+}

@@ -1,0 +1,270 @@
+/*
+ * world.h
+ *	  The state of the archive simulation (doc/simulator.md).
+ *
+ * test/sim/archive/world.h
+ */
+#ifndef ARCHIVE_WORLD_H
+#define ARCHIVE_WORLD_H
+
+#include <ucontext.h>
+
+#include "../../../src/backend/backup/archiver/lanes_int.h"
+#include "../simrandom.h"
+#include "backup/catalog/archive.h"
+
+#define MS UINT64_C(1000000)
+#define MIB (UINT64_C(1) << 20)
+#define SITES 3
+#define SITE_MEMBERS 3
+#define WRITES_MAX 256
+#define ENTRIES_MAX 2048
+#define OBJECTS_MAX 1024
+#define HISTORIES_MAX 64
+#define QUOTA_BYTES (128 * MIB)
+
+/* The content of a store is the set of writes that it has applied. */
+typedef struct Writes
+{
+	uint64_t words[WRITES_MAX / 64];
+} Writes;
+
+static inline Writes
+writes_with(Writes a, Writes b)
+{
+	for (size_t i = 0; i < lengthof(a.words); i++)
+		a.words[i] |= b.words[i];
+	return a;
+}
+
+static inline Writes
+writes_without(Writes a, Writes b)
+{
+	for (size_t i = 0; i < lengthof(a.words); i++)
+		a.words[i] &= ~b.words[i];
+	return a;
+}
+
+static inline bool
+writes_cover(Writes all, Writes some)
+{
+	return memcmp(writes_with(all, some).words, all.words, sizeof(all)) == 0;
+}
+
+typedef struct LogEntry
+{
+	uint64_t term;
+	uint32_t kind;
+	uint8_t write;   /* of a put */
+	uint64_t weight; /* the size that it stands for */
+	uint64_t wall_ms;
+	int64_t revision;
+	Writes state; /* after it */
+} LogEntry;
+
+typedef struct Object
+{
+	char directory[48];
+	char name[CATALOG_NAME_BYTES];
+	Bytes content;
+	uint64_t weight;
+	uint64_t stored_ns;
+	Writes state; /* after its last entry */
+} Object;
+
+/* The bucket, or a staging directory. */
+typedef struct Objects
+{
+	char path[8]; /* first, so that a Storage's path leads back here */
+	uint32_t count;
+	Object *items;
+} Objects;
+
+typedef enum Weather
+{
+	BUCKET_GOOD,
+	BUCKET_SLOW,
+	BUCKET_FLAKY,
+	BUCKET_DOWN,
+	BUCKET_HANGS,
+	BUCKET_KEEPS, /* it refuses deletions */
+	WEATHER_COUNT
+} Weather;
+
+typedef struct Member Member;
+typedef struct Site Site;
+
+/* A child process, as a coroutine that yields in each request to the bucket. */
+typedef struct Task
+{
+	ucontext_t context;
+	void (*body)(struct Task *task);
+	void *stack;
+	bool is_alive, is_killed;
+	uint64_t wake_ns;
+	Member *member;
+	Job job;
+	Destination place;
+	ArchiveView view;
+	SendResult result;
+} Task;
+
+/* What survives a crash. */
+typedef struct Volume
+{
+	uint64_t last_index; /* committed */
+	uint64_t tail;       /* further entries, of a leader that has crashed */
+	Objects staging;
+	uint64_t next_index;
+	uint64_t backup_ns;
+	uint64_t claimed;
+} Volume;
+
+struct Member
+{
+	Site *site;
+	Volume volume;
+	bool is_up;
+	uint64_t started_ns, stop_ns, wake_ns;
+	uint64_t located_ns; /* since when it may use its directory, or 0 */
+	uint64_t idle_ns;    /* History.active_ns at its start */
+	Writes archived_at_start;
+	Archiver archiver;
+	ArchiveStatus status;
+	Task tasks[LANE_COUNT];
+};
+
+/* Raft is reduced to one committed log, which a majority extends. */
+typedef struct Cluster
+{
+	uint64_t id; /* 0: the site has no data */
+	RootHistory history;
+	uint32_t size;
+	uint64_t term, last_index;
+	LogEntry *log;
+} Cluster;
+
+struct Site
+{
+	Cluster cluster;
+	const char *token;
+	Member members[SITE_MEMBERS];
+	Member *leader;
+	uint64_t led_ns, part_ns;
+	Task seed; /* an automatic restore */
+	int64_t target;
+	char advice[CATALOG_NAME_BYTES]; /* the directory that a message has said to choose */
+};
+
+/* What the checks know about a history. */
+typedef struct History
+{
+	uint64_t parent;
+	Writes origin, latest;
+	bool lost_choice;
+	uint64_t restored_ns; /* from its parent's directory, or 0 */
+	uint64_t active_ns;   /* when it could last have archived */
+	uint64_t chosen_ns;
+	uint64_t promised_ns; /* when a member first reported a revision as archived */
+	char promised_in[CATALOG_NAME_BYTES];
+	uint64_t promised_index;
+	Writes promised;
+	bool needs_check;
+} History;
+
+typedef struct Restored
+{
+	Status status;
+	Writes state;
+	int64_t revision;
+	uint64_t history_id;
+	bool has_warned;
+	char message[ARCHIVE_MESSAGE_BYTES];
+} Restored;
+
+typedef struct World
+{
+	uint64_t seed;
+	SimRandom random;
+	uint64_t now_ns;
+	bool has_failed;
+	ArchiveSettings settings;
+	uint64_t volume_bytes;
+	uint32_t write_percent, heavy_percent, writes;
+
+	Objects bucket;
+	Weather weather;
+	uint64_t weather_ns;
+	bool has_lost; /* objects, which members may not have noticed */
+	bool needs_check;
+
+	Site sites[SITES];
+	History histories[HISTORIES_MAX];
+	uint64_t history_count;
+	Writes given_up;
+	Task *task; /* the running one */
+} World;
+
+extern World world;
+extern const char *const tokens[2];
+
+static inline uint64_t
+below(uint64_t limit)
+{
+	return sim_below(&world.random, limit);
+}
+
+static inline bool
+percent(unsigned chance)
+{
+	return sim_percent(&world.random, chance);
+}
+
+/* main.c */
+extern void trace(const char *format, ...) printf_like(1, 2);
+extern void violation(const char *rule, const char *format, ...) printf_like(2, 3);
+/* The memory lasts until the end of the seed. */
+extern void *seed_allocate(size_t bytes);
+
+/* bucket.c */
+extern void task_start(Task *task, void (*body)(Task *task));
+extern void task_resume(Task *task);
+extern void task_kill(Task *task);
+/* Returns false if the task has been killed.  Outside a task, no time passes. */
+extern bool task_sleep(uint64_t ns);
+extern Storage objects_storage(Objects *objects);
+extern Objects objects_copy(const Objects *objects);
+extern Object *objects_find(const Objects *objects, const char *directory, const char *name);
+extern void objects_put(Objects *objects, const char *directory, Object object);
+extern void objects_remove(Objects *objects, Object *object);
+
+/* files.c */
+extern Object file_part(const Cluster *cluster, uint64_t first, uint64_t last);
+extern Object file_backup(const Cluster *cluster, uint64_t index);
+/* If `promise` is set, the replay must pass through that state. */
+extern Restored files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose,
+							  const History *promise);
+
+/* site.c */
+extern void site_found(Site *site, uint32_t size, const Restored *from);
+extern void site_force(Site *site, const Member *survivor);
+extern void site_destroy(Site *site);
+extern void site_write(Site *site);
+extern void member_start(Member *member);
+extern void member_stop(Member *member);
+extern void member_crash(Member *member);
+extern void world_run(uint64_t seconds);
+
+/* checks.c */
+/* The writes in the directories of a history, or else of a token. */
+extern Writes archived_writes(uint64_t history_id, const char *token);
+extern bool has_promise(const char *token);
+extern void check_member(Member *member, ArchiveHold previous);
+extern void check_election(const Site *site);
+extern void check_no_owner(const Site *site, uint64_t watched_ns);
+extern void check_bucket(void);
+
+/* operator.c */
+extern void operator_play(void);
+
+#endif /* ARCHIVE_WORLD_H */

@@ -18,6 +18,7 @@ typedef struct Storage
 	const char *path;
 	const char *program; /* rclone; NULL for a directory */
 	uint64_t writer_id;  /* makes this writer's temporary names unique */
+	uint32_t timeout_s;  /* ends a silent rclone that reads, or stores an empty file; 0 means 300 */
 	bool skips_details;  /* a listing may omit the size and time of parts, if that is cheaper */
 	char message[400];
 } Storage;

@@ -154,7 +154,7 @@ why_foreign(const Archive *archive, const LiveMember *member)
 		return ctl_printf("the archive restores cluster %" PRIx64
 						  ", but the endpoints belong to cluster %" PRIx64,
 						  archive->cluster_id, member->cluster_id);
-	if (history_id == 0 && catalog_parse_history(archive->history, &history, &(uint64_t){0}))
+	if (history_id == 0 && catalog_parse_history(archive->history, &history))
 		history_id = history.id;
 	if (history_id != 0 && member->history_id != 0 && history_id != member->history_id)
 		return ctl_printf("the archive restores history %" PRIx64

@@ -157,7 +157,8 @@ files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose, const Hi
 		archive->revision = (int64_t) schema_newest_revision(archive->file);
 		restored.status = archive_replay(archive, apply_entry, &replay);
 	}
-	(void) catalog_parse_history(archive->history, &source, &(uint64_t){0});
+	(void) catalog_parse_history(archive->history, &source);
+	restored.lineage = archive_lineage(archive);
 	restored.history_id = source.id;
 	restored.state = replay.state;
 	restored.revision = archive->revision;

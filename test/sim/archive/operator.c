@@ -40,7 +40,7 @@ choose(const char *directory)
 	CatalogHistory created;
 
 	trace("chooses %s", directory);
-	if (!catalog_choose(&storage, directory, &created))
+	if (!lineage_choose(&storage, directory, &created))
 	{
 		violation("every wait ends", "%s", storage.message);
 		return;
@@ -116,7 +116,8 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 
 #define STEPS(X)                                                                                   \
 	X(CRASH)                                                                                       \
-	X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND)       \
+	X(STOP)                                                                                        \
+	X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND)               \
 		X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE)   \
 			X(REVERT_BUCKET) X(START) X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
@@ -214,9 +215,14 @@ step_on_member(Step step, Site *site, Member *member)
 	Site *other = step == STEP_FORCE ? site : &world.sites[below(SITES)];
 
 	if (percent(30))
-		snapshot_file = (Restored){.state = entry->state,
-								   .revision = entry->revision,
-								   .history_id = site->cluster.history.id};
+		snapshot_file = (Restored){
+			.state = entry->state,
+			.revision = entry->revision,
+			.history_id = site->cluster.history.id,
+			.lineage = {
+				.count = 1,
+				.entries = {{.history_id = site->cluster.history.id,
+							 .up_to = {term_untagged(entry->term), member->volume.last_index}}}}};
 	if (step == STEP_CRASH)
 		member_crash(member);
 	else if (step == STEP_STOP)

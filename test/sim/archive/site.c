@@ -73,6 +73,8 @@ may_campaign(const Member *member)
 	ArchiveHold hold = member->archiver.hold;
 
 	return hold == ARCHIVE_HOLD_NONE ||
+		   (hold == ARCHIVE_HOLD_COMPARING &&
+			world.now_ns >= member->started_ns + ARCHIVE_HOLD_NS + ARCHIVE_COMPARE_NS) ||
 		   (hold == ARCHIVE_HOLD_CHECKING && world.now_ns >= member->started_ns + ARCHIVE_HOLD_NS);
 }
 
@@ -106,11 +108,13 @@ site_tick(Site *site)
 		site_write(site);
 	for (uint64_t i = cluster->last_index; i > 0 && cluster->log[i].kind != ENTRY_POINT; i--)
 		unmarked += cluster->log[i].weight;
+	unmarked += site->requests != site->leader->archiver.requests;
 	if (unmarked >= 16 * MIB ||
 		(unmarked > 0 && world.now_ns >= site->part_ns + world.settings.timeout_ns))
 	{
 		(void) append(site, ENTRY_POINT);
 		site->part_ns = world.now_ns;
+		site->requests = site->leader->archiver.requests;
 	}
 }
 
@@ -237,7 +241,6 @@ start_job(Member *member, Lane lane)
 	task->job = member->archiver.lanes[lane];
 	task->place = lanes_describe(&member->archiver, lane, &task->view);
 	task->place.was_claimed = member->volume.claimed == history->id;
-	task->place.forced_from = member->volume.claimed == history->parent ? history->parent : 0;
 	task_start(task, run_job);
 }
 
@@ -307,6 +310,7 @@ member_step(Member *member)
 		run_lanes(member);
 	while (make_part(member));
 	member->volume.backup_ns = archiver->schedule.durable_ns;
+	member->volume.lineage = archiver->view.lineage;
 	member->status = archiver_status(archiver);
 	member->wake_ns = world.now_ns + ARCHIVER_IDLE_MS * MS;
 	check_member(member, hold);
@@ -324,6 +328,7 @@ member_start(Member *member)
 		return;
 	*archiver = (Archiver){.settings = world.settings,
 						   .hold = ARCHIVE_HOLD_CHECKING,
+						   .view.lineage = member->volume.lineage,
 						   .schedule = schedule_begin(member->volume.backup_ns, world.now_ns)};
 	archiver->settings.staging = objects_storage(&member->volume.staging);
 	archiver->settings.cluster_id = site->cluster.id;
@@ -405,6 +410,9 @@ site_found(Site *site, uint32_t size, const Restored *from)
 	begin_history(site, from->history_id);
 	for (uint32_t i = 0; i < size; i++)
 		site->members[i].volume = (Volume){.staging = objects_copy(&(Objects){.count = 0})};
+	/* After an automatic restore, the others join with nothing. */
+	for (uint32_t i = 0; i < (world.task != NULL ? 1 : size); i++)
+		site->members[i].volume.lineage = from->lineage;
 }
 
 /* The survivor may belong to another site, whose disk is cloned. */
@@ -424,8 +432,11 @@ site_force(Site *site, const Member *survivor)
 	site->cluster = cluster;
 	for (; volume.tail > 0; volume.tail--)
 		(void) append(site, ENTRY_EMPTY);
-	begin_term(site);
 	begin_history(site, cluster.history.id);
+	volume.lineage =
+		lineage_forced(volume.lineage, site->cluster.history.id,
+					   (LogPosition){term_untagged(cluster.term), site->cluster.last_index});
+	begin_term(site);
 	volume.last_index = site->cluster.last_index;
 	volume.staging = objects_copy(&volume.staging);
 	site->members[0].volume = volume;

@@ -12,6 +12,7 @@
 #include "../../../src/backend/backup/archiver/lanes_int.h"
 #include "../simrandom.h"
 #include "backup/catalog/archive.h"
+#include "backup/catalog/lineage.h"
 
 #define MS UINT64_C(1000000)
 #define MIB (UINT64_C(1) << 20)
@@ -118,6 +119,7 @@ typedef struct Volume
 	uint64_t next_index;
 	uint64_t backup_ns;
 	uint64_t claimed;
+	Lineage lineage;
 } Volume;
 
 struct Member
@@ -151,6 +153,7 @@ struct Site
 	Member members[SITE_MEMBERS];
 	Member *leader;
 	uint64_t led_ns, part_ns;
+	uint32_t requests;
 	Task seed; /* an automatic restore */
 	int64_t target;
 	char advice[CATALOG_NAME_BYTES]; /* the directory that a message has said to choose */
@@ -178,6 +181,7 @@ typedef struct Restored
 	Writes state;
 	int64_t revision;
 	uint64_t history_id;
+	Lineage lineage;
 	bool has_warned;
 	char message[ARCHIVE_MESSAGE_BYTES];
 } Restored;

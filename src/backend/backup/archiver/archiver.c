@@ -51,6 +51,7 @@ static struct
 	bool warned_leader;
 	bool is_finishing;
 	uint64_t saved_ns; /* see Schedule.durable_ns */
+	Lineage saved_lineage;
 	uint64_t step_ns;
 	uint64_t parts_at_ns;
 	uint64_t unmarked; /* the last value of parts_unmarked() */
@@ -99,11 +100,14 @@ read_facts(void)
 }
 
 static void
-save_schedule(void)
+save_state(void)
 {
 	if (process.saved_ns != archiver.schedule.durable_ns)
 		backup_time_save(my_fs, archiver.schedule.durable_ns);
 	process.saved_ns = archiver.schedule.durable_ns;
+	if (memcmp(&process.saved_lineage, &archiver.view.lineage, sizeof(Lineage)) != 0)
+		(void) lineage_file_save(my_fs, archiver.view.lineage);
+	process.saved_lineage = archiver.view.lineage;
 }
 
 /* ---- parts ---- */
@@ -171,7 +175,7 @@ finish_job(Lane lane, SendResult result, bool has_view)
 
 	process.children[lane] = 0;
 	lanes_finish(&archiver, lane, result, has_view ? view : NULL);
-	save_schedule();
+	save_state();
 	count(my_area, COUNTER_ARCHIVE_FAILED, result == SEND_FAILED || result == SEND_FOREIGN);
 	if (result != SEND_DONE || job->file_count == 0)
 		return;
@@ -242,7 +246,7 @@ run_lanes(void)
 		const Job *job = &archiver.lanes[action.lane];
 		pid_t *child = &process.children[action.lane];
 
-		save_schedule();
+		save_state();
 		if (action.kind == ACTION_WAIT)
 			return action.wait_ms;
 		if (action.kind == ACTION_DISCARD && !discard(action.name))
@@ -281,6 +285,7 @@ publish_status(void)
 	ArchiveStatus status = archiver_status(&archiver);
 
 	atomic_store(&my_shm->positions->archive_hold, archiver.hold);
+	atomic_store(&my_shm->positions->archive_requests, archiver.requests);
 	(void) set_condition(CONDITION_SUPERSEDED, archiver.hold == ARCHIVE_HOLD_SUPERSEDED);
 	(void) set_condition(CONDITION_ARCHIVE_STOPPED, status.is_stopped);
 	(void) set_condition(CONDITION_ARCHIVE_FAILING, status.is_failing);
@@ -452,12 +457,13 @@ archiver_begin(void)
 	Check(process.views != MAP_FAILED);
 	scan_queue();
 	archiver.hold = atomic_load(&my_shm->positions->archive_hold);
+	archiver.view.lineage = process.saved_lineage = lineage_file_load(my_fs);
 	process.saved_ns = backup_time_load(my_fs);
 	archiver.schedule = schedule_begin(process.saved_ns, archiver_now_ns());
 	/* Without an earlier part, no index would reveal the gap. */
 	if (archiver.facts.queue.next_index == 0 && has_lost_wal())
 		schedule_request(&archiver.schedule);
-	save_schedule();
+	save_state();
 	return parts_create(my_shm, my_fs, archiver.facts.queue.next_index, &process.parts);
 }
 

@@ -75,6 +75,7 @@ typedef struct ArchiveSettings
 	void (*read_identity)(HistoryIdentity *identity);
 	void (*read_position)(MemberPosition *position);
 	const char *token;
+	bool restores;                   /* --restore-from-archive */
 	char target[CATALOG_NAME_BYTES]; /* see catalog_target(); "" if there is none */
 	uint64_t timeout_ns;             /* --archive-timeout */
 	uint64_t interval_ns;            /* --backup-interval */
@@ -233,24 +234,37 @@ chain_is_long(const Chain *chain, uint64_t bytes_max)
 								 chain->replay_parts > ARCHIVED_PARTS_MAX / 4 * 3);
 }
 
+/* Would an automatic restore use this history? */
+typedef enum Standing
+{
+	STANDING_UNKNOWN,
+	STANDING_CURRENT,
+	STANDING_NEWCOMER, /* an earlier history is current too */
+	STANDING_CONTESTED /* a later one is, or the token has changed */
+} Standing;
+
 /* What the children have found in the archive.  Each starts with the result of the last. */
 typedef struct ArchiveView
 {
 	Chain chain;
 	uint64_t pause_ns;     /* after SEND_UNDECIDED */
-	uint64_t directory_id; /* of --archive-dir, or else of archive/ */
+	uint64_t directory_id; /* of --archive-dir */
 
 	/* The rest is for --archive-remote. */
-	CatalogHistory history;   /* the name is "" in a flat archive */
-	bool exists;              /* that directory */
-	bool is_located;          /* and it may be used */
-	bool is_superseded;       /* a later history exists */
-	bool was_refused;         /* an earlier history has reported that of this one */
+	CatalogHistory history; /* the name is "" in a flat archive */
+	bool exists;            /* that directory */
+	bool is_located;        /* and it may be used */
+	Lineage lineage;
+	Standing standing;
+	bool is_followed;         /* the record of another directory names it */
+	bool is_replaced;         /* up to its end */
+	uint64_t pulse;           /* see catalog_pulse() */
+	uint32_t quiet_checks;    /* since that has changed */
+	bool was_refused;         /* a copy of this history has left its refusal */
 	bool is_shared;           /* another member had stored the last parts */
 	bool was_read_back;       /* since the last check */
 	uint32_t checks_unlisted; /* checks to come that need not list the directory */
 	uint32_t waits;           /* checks that found this member still behind the archive */
-	OwnerWatch watch;
 	bool rehearsal_failed;
 	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
 } ArchiveView;
@@ -292,7 +306,6 @@ typedef struct Destination
 	uint64_t sent_index;    /* the entries up to here have left the queue */
 	bool was_claimed;       /* see archive_claim_load() */
 	bool is_same_directory; /* as at that time */
-	uint64_t forced_from;   /* the history that this very data directory archived before, or 0 */
 	bool is_held;           /* this member does not campaign yet [archive-15] */
 	bool defers;            /* it leaves uploads to another member */
 	bool is_wanted;         /* the backup closes a gap */

@@ -94,21 +94,10 @@ destination_examine(Destination *place)
 }
 
 static SendResult
-destination_check(Destination *place)
+destination_check_chain(Destination *place)
 {
 	ArchiveView *view = place->view;
-	bool was_located = view->is_located;
-	SendResult result;
 
-	if (destination_is_flat(place))
-		return destination_examine(place);
-	view->pause_ns = NS_PER_S;
-	if (!place->is_held && chain_is_awaited(place) && ++view->waits % CHECKS_UNLISTED_MAX != 0)
-		return SEND_UNDECIDED;
-	result = owner_locate(place);
-	/* A listing can take minutes, so the heartbeat starts before the first. */
-	if (result != SEND_DONE || place->is_held || (!was_located && view->exists))
-		return result;
 	if (view->checks_unlisted > 0 && !view->was_read_back)
 		(void) chain_read_back(place, NULL, 0);
 	view->was_read_back = false;
@@ -116,6 +105,33 @@ destination_check(Destination *place)
 		return destination_examine(place);
 	view->checks_unlisted--;
 	return SEND_DONE;
+}
+
+/*
+ * A listing can take minutes.  So the heartbeat starts before this directory is listed, and uploads
+ * start before any other one is.
+ */
+static SendResult
+destination_check(Destination *place)
+{
+	ArchiveView *view = place->view;
+	bool was_located = view->is_located, may_judge;
+	SendResult result;
+	Catalog catalog;
+
+	if (destination_is_flat(place))
+		return destination_examine(place);
+	view->pause_ns = place->is_held ? 0 : NS_PER_S;
+	if (!place->is_held && chain_is_awaited(place) && ++view->waits % CHECKS_UNLISTED_MAX != 0)
+		return SEND_UNDECIDED;
+	result = owner_locate(place, &catalog);
+	may_judge = view->chain.is_own || catalog.history_count == 1;
+	if (result == SEND_DONE && !place->is_held && (was_located || !view->exists))
+		result = destination_check_chain(place);
+	if (result == SEND_DONE && !place->is_held && may_judge)
+		result = owner_judge(place, &catalog);
+	catalog_free(&catalog);
+	return result;
 }
 
 /* ---- parts ---- */
@@ -312,8 +328,10 @@ destination_store_backup(Destination *place, uint64_t index)
 static SendResult
 destination_copy_backup(Destination *place, uint64_t index)
 {
-	SendResult result = destination_is_flat(place) ? SEND_DONE : owner_locate(place);
+	Catalog catalog = {.storage = NULL};
+	SendResult result = destination_is_flat(place) ? SEND_DONE : owner_locate(place, &catalog);
 
+	catalog_free(&catalog);
 	if (result == SEND_DONE)
 		result = destination_examine(place);
 	return result == SEND_DONE ? destination_store_backup(place, index) : result;
@@ -328,8 +346,7 @@ destination_run(Destination *place, const Job *job)
 		return destination_copy_parts(place, job->files, job->file_count);
 	if (job->kind == SEND_BACKUP)
 		return destination_copy_backup(place, job->files[0].last_index);
-	if (catalog_put_heartbeat(&place->storage, place->settings->token,
-							  place->view->history.sequence,
+	if (catalog_put_heartbeat(&place->storage, &place->view->history,
 							  catalog_heartbeat_s(place->settings->timeout_ns)))
 		return SEND_DONE;
 	log_warn("could not write the heartbeat to the archive",

@@ -39,8 +39,10 @@ destination_result(const Destination *place, bool storage_succeeded)
 }
 
 /* ---- owner.c ---- */
-/* Finds this history's directory in an archive that has one per history, and any rivals. */
-extern SendResult owner_locate(Destination *place);
+/* Reads the catalogue, which the caller frees, finds this history's directory, and stores its record. */
+extern SendResult owner_locate(Destination *place, Catalog *catalog);
+/* After that, finds out whether an automatic restore would use the directory. */
+extern SendResult owner_judge(Destination *place, Catalog *catalog);
 /* Logs why this member must not use the directory, and records that there. */
 extern SendResult owner_refuse(Destination *place, const char *why);
 

@@ -248,8 +248,16 @@ lanes_next(Archiver *archiver)
 {
 	const ArchiveFacts *facts = &archiver->facts;
 	const char *excess = facts->is_stopping ? NULL : find_excess(archiver);
+	Lineage *lineage = &archiver->view.lineage;
 	bool is_busy = archiver->hold == ARCHIVE_HOLD_CHECKING;
 
+	if (facts->has_identity && facts->identity.history.parent != 0 &&
+		lineage->forced_id == facts->identity.history.id)
+	{
+		lineage_add(lineage, (Replaced){.history_id = facts->identity.history.parent,
+										.up_to = lineage->forced_after});
+		lineage->forced_id = 0;
+	}
 	if (facts->own.has_leader || (facts->has_identity && facts->identity.history.id == 0))
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
 	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
@@ -351,11 +359,15 @@ repair_gap(Archiver *archiver, uint64_t now_ns)
 static void
 on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 {
-	set_hold(archiver, archiver->view.is_superseded ? ARCHIVE_HOLD_SUPERSEDED : ARCHIVE_HOLD_NONE);
+	set_hold(archiver, archiver->view.is_replaced ? ARCHIVE_HOLD_SUPERSEDED : ARCHIVE_HOLD_NONE);
 	if (!archiver->view.chain.is_own)
 		return;
 	archiver->is_foreign = false;
 	archiver->check_at_ns = now_ns + check_interval_ns(archiver);
+	if (archiver->view.exists && archiver->view.standing == STANDING_UNKNOWN)
+		archiver->check_at_ns = now_ns;
+	/* [archive-12]  One more archived entry makes this history current again. */
+	archiver->requests += archiver->view.is_replaced;
 	if (job->began_ns >= archiver->outdated_ns)
 		archiver->outdated_ns = 0;
 	/* Before that, this member can take no backup. */
@@ -366,9 +378,10 @@ on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 static void
 on_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 {
-	/* A new part shows life as well as a heartbeat does. */
+	/* A new part shows life as well as a heartbeat does, except to a running rival. */
 	if (job->kind == SEND_HEARTBEAT ||
-		(job->kind == SEND_PARTS && !archiver->view.is_shared && !archiver->view.is_superseded))
+		(job->kind == SEND_PARTS && !archiver->view.is_shared && !archiver->view.is_followed &&
+		 archiver->view.standing == STANDING_CURRENT))
 	{
 		archiver->heartbeat_at_ns =
 			now_ns + catalog_heartbeat_s(archiver->settings.timeout_ns) * NS_PER_S;
@@ -400,6 +413,8 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 	if (result == SEND_UNDECIDED && view != NULL)
 	{
 		job->retry_ns = now_ns + view->pause_ns;
+		if (archiver->hold == ARCHIVE_HOLD_CHECKING)
+			archiver->hold = ARCHIVE_HOLD_COMPARING;
 		return;
 	}
 	archiver->fails[job->kind] = result == SEND_FAILED;
@@ -417,7 +432,7 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 		archiver->view.chain.is_own = false;
 		archiver->check_at_ns = 0;
 	}
-	if (++job->failures >= HOLD_FAILURES && !archiver->view.is_superseded)
+	if (++job->failures >= HOLD_FAILURES && archiver->hold != ARCHIVE_HOLD_SUPERSEDED)
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
 }
 
@@ -437,8 +452,7 @@ lanes_can_drain(const Archiver *archiver)
 {
 	const ArchiveQueue *queue = &archiver->facts.queue;
 
-	if (archiver->hold != ARCHIVE_HOLD_NONE || archiver->lanes[LANE_MAIN].failures > 0 ||
-		(archiver->view.watch.since_ns != 0 && !archiver->view.is_located))
+	if (archiver->hold != ARCHIVE_HOLD_NONE || archiver->lanes[LANE_MAIN].failures > 0)
 		return false;
 	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
 		   (queue->part_count > 0 && (!parts_await_backup(archiver) || archiver->outdated_ns != 0));

@@ -26,19 +26,20 @@ typedef struct ArchiveFacts
 	uint64_t unmarked_ns; /* since when entries have been waiting for a POINT, or 0 */
 } ArchiveFacts;
 
-/* Times are monotonic.  The caller sets the first three fields, and keeps the facts current. */
+/* Times are monotonic.  The caller sets the first four fields and view.lineage, and keeps the facts current. */
 typedef struct Archiver
 {
 	ArchiveSettings settings;
 	ArchiveFacts facts;
 	ArchiveHold hold;
-
 	Schedule schedule;
+
 	Job lanes[LANE_COUNT];
 	ArchiveView view;
 	/* Each fails on its own, so that a part that is copied does not hide a backup that is not. */
 	bool fails[SEND_JOB_COUNT];
-	bool is_foreign; /* the archive was refused, and not accepted since */
+	bool is_foreign;   /* the archive was refused, and not accepted since */
+	uint32_t requests; /* for positions->archive_requests */
 	uint64_t discard_at_ns;
 	uint64_t check_at_ns;
 	uint64_t outdated_ns; /* when a backup was copied that no check has seen, or 0 */

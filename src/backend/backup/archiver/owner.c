@@ -1,11 +1,12 @@
 /*
  * owner.c
- *	  Finds this history's directory in --archive-remote, and decides whether it owns the archive.
+ *	  Finds this history's directory in --archive-remote, and whether a restore would use it.
  *
  * src/backend/backup/archiver/owner.c
  */
 #include "rusd.h"
 
+#include "backup/catalog/lineage.h"
 #include "base/port/clock.h"
 #include "destination_int.h"
 
@@ -13,14 +14,16 @@
 #define OTHER_COPY                                                                                 \
 	"the directory has other entries than this member, as after a copy or rollback of a data "     \
 	"directory: give a copy another --archive-remote; after a rollback, run " CHOOSE
+/* Other directories are listed in the first checks after the top level has changed, then rarely. */
+#define JUDGE_FIRST_CHECKS 3
+#define JUDGE_EVERY_CHECKS 60
 
-static bool
-owner_leave_refusal(Destination *place, const char *directory)
+/* Choosing this name also moves the history to the member's present token. */
+static CatalogHistory
+owner_choice(const Destination *place)
 {
-	char name[PART_NAME_BYTES];
-
-	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->settings->cluster_id);
-	return storage_touch(&place->storage, directory, name);
+	return catalog_name_history(place->view->history.sequence,
+								catalog_token_digest(place->settings->token), place->history_id);
 }
 
 /* The file tells a restore that there are writes that this directory lacks. */
@@ -29,159 +32,161 @@ owner_refuse(Destination *place, const char *why)
 {
 	const char *directory = place->view->history.name;
 	bool is_flat = *directory == '\0';
+	CatalogHistory choice = is_flat ? place->view->history : owner_choice(place);
+	char name[PART_NAME_BYTES];
 
 	log_error("archiving has stopped",
-			  LOG_TEXT("directory", is_flat ? place->storage.path : directory),
+			  LOG_TEXT("directory", is_flat ? place->storage.path : choice.name),
 			  LOG_TEXT("error", is_flat ? why : OTHER_COPY));
-	if (!owner_leave_refusal(place, directory))
+	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->settings->cluster_id);
+	if (!storage_touch(&place->storage, directory, name))
 		log_warn("could not record the refusal in the archive: a restore will not warn of it",
 				 LOG_TEXT("error", place->storage.message));
 	return SEND_FOREIGN;
 }
 
-static const CatalogHistory *
-owner_find_successor(const Catalog *catalog, const CatalogHistory *own)
-{
-	for (uint32_t i = catalog->history_count; i > 0; i--)
-		if (catalog->histories[i - 1].id != own->id &&
-			catalog->histories[i - 1].sequence >= own->sequence)
-			return &catalog->histories[i - 1];
-	return NULL;
-}
-
-/* Does this member descend from a restore that followed all histories? */
-static bool
-owner_was_restored_last(const Destination *place, const Catalog *catalog)
-{
-	CatalogRestores restores = catalog_restores(catalog, catalog->last_sequence, "");
-	MemberPosition own;
-
-	place->settings->read_position(&own);
-	return restores.has_later_start && own.revision >= restores.revision;
-}
-
-/* [archive-15]  A successor may have no backup yet, or this history's directory may be gone. */
-static bool
-owner_was_replaced(const Destination *place, const Catalog *catalog)
-{
-	const ArchiveView *view = place->view;
-	uint64_t alive_ns = catalog_heartbeat(catalog, view->history.sequence).stored_ns;
-
-	if (!view->exists)
-		return place->was_claimed && catalog->history_count > 0 &&
-			   !owner_was_restored_last(place, catalog);
-	return owner_find_successor(catalog, &view->history) != NULL ||
-		   (alive_ns != 0 &&
-			catalog_restores(catalog, view->history.sequence, "").later_ns > alive_ns);
-}
-
-/* [archive-14]  An automatic restore has already waited, and a forced survivor is the owner. */
+/* [archive-15]  If its directory is gone, the member knows where that ended. */
 static SendResult
-owner_await_predecessor(Destination *place, const Catalog *catalog)
+owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 {
-	OwnerWatch *watch = &place->view->watch;
-	uint32_t period_s = catalog_heartbeat_s(place->settings->timeout_ns);
+	ArchiveView *view = place->view;
+	CatalogHistory gone = {
+		.id = place->history_id, .has_record = true, .is_measured = true, .has_backup = true};
+	CatalogHistory choice = owner_choice(place);
+	const CatalogHistory *successor = NULL;
+	MemberPosition position;
 
-	if (place->view->exists || catalog->history_count == 0 || watch->state == OWNER_STOPPED ||
-		catalog->histories[catalog->history_count - 1].id == place->forced_from ||
-		owner_was_restored_last(place, catalog))
-		return SEND_DONE;
-	watch->own_sequence = place->view->history.sequence;
-	if (!catalog_watch_owner(catalog, period_s, watch))
+	place->settings->read_position(&position);
+	gone.end = (LogPosition){term_untagged(position.applied.term), place->sent_index};
+	if (own != NULL || place->was_claimed)
+		successor = lineage_replacer(catalog, own != NULL ? own : &gone, BY_OWN_TOKEN | BY_EMPTY);
+	if (catalog->is_incomplete)
 		return destination_result(place, false);
-	place->view->pause_ns = period_s * NS_PER_S;
-	if (watch->state != OWNER_ALIVE)
-		return watch->state == OWNER_STOPPED ? SEND_DONE : SEND_UNDECIDED;
-	log_error("archiving has stopped", LOG_TEXT("directory", place->view->history.name),
-			  LOG_TEXT("error",
-					   "another cluster with this --initial-cluster-token is archiving here: stop "
-					   "it, or give this cluster another --archive-remote"));
-	return SEND_FOREIGN;
+	if (successor != NULL && !view->is_replaced)
+		log_error("another cluster has replaced this one in --archive-remote, so this member does "
+				  "not campaign: to keep the other's data, stop all members and run rusdctl "
+				  "set-aside on each; to keep this data, stop the other cluster and run " CHOOSE,
+				  LOG_TEXT("directory", choice.name), LOG_TEXT("other-directory", successor->name));
+	view->is_replaced = successor != NULL;
+	return SEND_DONE;
 }
 
 static bool
-owner_update_markers(ArchiveView *view, const Catalog *catalog, const char *target)
+owner_ensure_marker(const Catalog *catalog, const char *kind, const char *detail)
 {
+	return catalog_marker_ns(catalog, kind, detail) != 0 ||
+		   catalog_put_marker(catalog, kind, detail);
+}
+
+static bool
+owner_update_markers(Destination *place, Catalog *catalog)
+{
+	ArchiveView *view = place->view;
+	const char *target = place->settings->target;
+	bool has_parent = false;
+
+	/* [restore-10] Records since when the cluster has been running with a recovery target. */
+	if (!owner_ensure_marker(catalog, MARKER_BEGUN, "") ||
+		(*target != '\0' && !owner_ensure_marker(catalog, MARKER_TARGET, target)))
+		return false;
+	catalog->token = view->history.token;
 	view->rehearsal_failed = catalog_marker_ns(catalog, MARKER_REHEARSAL_FAILED, "") != 0;
 	view->rehearsal_ns = Max(catalog_marker_ns(catalog, MARKER_REHEARSED, ""),
 							 catalog_marker_ns(catalog, MARKER_BEGUN, ""));
 	if (view->rehearsal_ns == 0)
-	{
 		view->rehearsal_ns = clock_os.wall_ns(&clock_os);
-		if (!catalog_put_marker(catalog, MARKER_BEGUN, ""))
-			return false;
-	}
-	/* [restore-10] Records since when the cluster has been running with a recovery target. */
-	return *target == '\0' || catalog_marker_ns(catalog, MARKER_TARGET, target) != 0 ||
-		   catalog_put_marker(catalog, MARKER_TARGET, target);
-}
-
-/* [archive-12]  If an older history still has a leader, the newest may be a mere copy. */
-static SendResult
-owner_check_rivals(Destination *place, const Catalog *catalog)
-{
-	ArchiveView *view = place->view;
-	const CatalogHistory *successor = owner_find_successor(catalog, &view->history);
-	MemberPosition own;
-	SendResult result;
-
-	place->settings->read_position(&own);
-	result = owner_await_predecessor(place, catalog);
-	view->is_located = result == SEND_DONE;
-	view->is_superseded = successor != NULL;
-	if (result != SEND_DONE)
-		return result;
-	if (successor != NULL || view->was_refused)
-		log_error("two clusters with one --initial-cluster-token archive to this --archive-remote, "
-				  "which prevents an automatic restore: stop the unwanted one, and run " CHOOSE
-				  " with the directory of the other",
-				  LOG_TEXT("directory", view->history.name),
-				  LOG_TEXT("other-directory", successor != NULL ? successor->name : ""));
-	return destination_result(
-		place,
-		(successor == NULL || !own.has_leader || owner_leave_refusal(place, successor->name)) &&
-			owner_update_markers(view, catalog, place->settings->target));
-}
-
-static SendResult
-owner_examine(Destination *place, const Catalog *catalog)
-{
-	ArchiveView *view = place->view;
-	CatalogHistory own;
-	bool exists = catalog_find(catalog, place->history_id, &own);
-
-	/* In an emptied bucket, other members may still be writing under the previous name. */
-	if (own.id != view->history.id || own.sequence > view->history.sequence ||
-		(exists && own.sequence != view->history.sequence))
-		*view = (ArchiveView){
-			.history = own, .directory_id = view->directory_id, .pause_ns = view->pause_ns};
-	view->exists = exists;
-	if (!place->is_held)
-		return owner_check_rivals(place, catalog);
-	if (!owner_was_replaced(place, catalog))
-		view->is_superseded = false;
-	else if (!view->is_superseded)
-	{
-		view->is_superseded = true;
-		log_error("another cluster has replaced this one in --archive-remote, so this member does "
-				  "not campaign: to keep the other's data, stop all members and run rusdctl "
-				  "set-aside on each; to keep this data, stop the other cluster and run " CHOOSE,
-				  LOG_TEXT("directory", view->history.name));
-	}
-	return SEND_DONE;
+	/* A directory of an earlier version gets a record only to become current again. */
+	if (view->lineage.count == 0 && (!view->exists || view->is_replaced))
+		lineage_add(&view->lineage, (Replaced){.history_id = 0});
+	if (!lineage_synchronize(catalog, &view->history, &view->lineage))
+		return false;
+	for (uint32_t i = 0; i < view->lineage.count; i++)
+		has_parent |= view->lineage.entries[i].history_id != 0;
+	/* The directory makes the record count, so the parent is held before the first backup. */
+	return view->exists || !has_parent ||
+		   storage_touch(&place->storage, view->history.name, LINEAGE_NAME);
 }
 
 SendResult
-owner_locate(Destination *place)
+owner_locate(Destination *place, Catalog *catalog)
 {
-	Catalog catalog;
-	SendResult result =
-		destination_result(place, catalog_read(&catalog, &place->storage, place->settings->token));
+	ArchiveView *view = place->view;
+	CatalogHistory *own, found;
+	bool was_followed = view->is_followed;
 
-	if (result == SEND_DONE)
-		result = owner_examine(place, &catalog);
-	else
-		place->view->watch.since_ns = 0;
-	catalog_free(&catalog);
-	return result;
+	if (!catalog_read(catalog, &place->storage, place->settings->token))
+		return destination_result(place, false);
+	own = catalog_find(catalog, place->history_id);
+	found = own != NULL ? *own
+						: catalog_name_history(catalog->last_sequence + 1, catalog->token,
+											   place->history_id);
+	/* In an emptied bucket, other members may still be writing under the previous name. */
+	if (found.id != view->history.id || found.sequence > view->history.sequence ||
+		(own != NULL && strcmp(found.name, view->history.name) != 0))
+		*view =
+			(ArchiveView){.history = found, .lineage = view->lineage, .pause_ns = view->pause_ns};
+	view->exists = own != NULL;
+	view->is_followed = false;
+	for (uint32_t i = 0; own != NULL && i < catalog->history_count; i++)
+		view->is_followed |= lineage_follows(catalog, &catalog->histories[i], own);
+	/* Listing the directory may take longer than a starting member would otherwise wait. */
+	if (place->is_held)
+		return view->is_followed && !was_followed ? SEND_UNDECIDED
+												  : owner_check_hold(place, catalog, own);
+	view->is_located = true;
+	return destination_result(place, owner_update_markers(place, catalog));
+}
+
+/* [archive-12] */
+SendResult
+owner_judge(Destination *place, Catalog *catalog)
+{
+	ArchiveView *view = place->view;
+	CatalogHistory *own = catalog_find(catalog, place->history_id), choice = owner_choice(place);
+	uint64_t pulse = catalog_pulse(catalog, view->history.sequence);
+	const CatalogHistory *rival;
+	bool is_replaced;
+
+	if (pulse != view->pulse || view->standing != STANDING_CURRENT || view->is_replaced ||
+		view->was_refused)
+		view->quiet_checks = 0;
+	view->pulse = pulse;
+	if (own == NULL || (view->quiet_checks++ >= JUDGE_FIRST_CHECKS &&
+						view->quiet_checks % JUDGE_EVERY_CHECKS != 0))
+		return SEND_DONE;
+	/* Or it will have, so its parent is no rival. */
+	own->has_files = true;
+	(void) lineage_mark_current(catalog);
+	is_replaced = lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_OTHER_TOKEN | BY_EMPTY) != NULL;
+	rival = lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_OTHER_TOKEN);
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].is_current && catalog->histories[i].id != own->id)
+			rival = &catalog->histories[i];
+	if (catalog->is_incomplete)
+	{
+		view->quiet_checks = 0;
+		return destination_result(place, false);
+	}
+	view->is_replaced = is_replaced;
+	view->standing = rival == NULL ? STANDING_CURRENT
+					 : rival < own ? STANDING_NEWCOMER
+								   : STANDING_CONTESTED;
+	if (rival != NULL && rival->token != own->token)
+		log_warn("a copy with another --initial-cluster-token has replaced this history in "
+				 "--archive-remote: archiving a further entry to undo that",
+				 LOG_TEXT("directory", own->name), LOG_TEXT("other-directory", rival->name));
+	else if (rival != NULL || view->was_refused)
+		log_error("two clusters with one --initial-cluster-token archive to this --archive-remote, "
+				  "which prevents an automatic restore: stop the unwanted one, and run " CHOOSE
+				  " with the directory of the other",
+				  LOG_TEXT("directory", choice.name),
+				  LOG_TEXT("other-directory", rival != NULL ? rival->name : ""));
+	else if (place->settings->restores && choice.token != own->token)
+	{
+		view->standing = STANDING_CONTESTED;
+		log_error("this history is archived under another --initial-cluster-token, which prevents "
+				  "an automatic restore: go back to that token, or run " CHOOSE,
+				  LOG_TEXT("directory", choice.name), LOG_TEXT("other-directory", own->name));
+	}
+	return SEND_DONE;
 }

@@ -72,7 +72,8 @@ remove_unfinished(void *arg, const char *name)
 	uint64_t first, last;
 
 	if (!part_parse(name, &first, &last) && !parse_staged_backup(name, &first) &&
-		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 && strcmp(name, CLAIMED) != 0)
+		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 && strcmp(name, CLAIMED) != 0 &&
+		strcmp(name, LINEAGE_NAME) != 0)
 		(void) fs->unlink(fs, queue_path(path, name));
 }
 

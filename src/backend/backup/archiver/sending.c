@@ -110,26 +110,17 @@ sending_directory_id(const char *path)
 static SendResult
 sending_run(const Job *job, Destination *place)
 {
-	const ArchiveSettings *settings = place->settings;
-	HistoryIdentity own;
 	uint64_t directory_id;
-	bool parent_claimed;
 
-	settings->read_identity(&own);
-	parent_claimed = archive_claim_load(my_fs, own.history.parent, &directory_id);
 	place->was_claimed = archive_claim_load(my_fs, place->history_id, &directory_id);
 	/*
 	 * This process is unkillable while a file server is down, so it must not hold the locks of a
 	 * node that has exited.
 	 */
 	log_close_others();
-	place->view->directory_id = sending_directory_id(
-		settings->kind->has_histories ? settings->staging.path : settings->storage.path);
-	if (directory_id != 0 && directory_id == place->view->directory_id)
-	{
-		place->is_same_directory = place->was_claimed;
-		place->forced_from = parent_claimed ? own.history.parent : 0;
-	}
+	place->view->directory_id = sending_directory_id(config.archive_dir);
+	place->is_same_directory =
+		place->was_claimed && directory_id != 0 && directory_id == place->view->directory_id;
 	return destination_run(place, job);
 }
 

@@ -30,12 +30,6 @@ backlog_age_ns(Archiver *archiver, uint64_t now_ns)
 }
 
 static bool
-awaits_predecessor(const Archiver *archiver)
-{
-	return archiver->view.watch.since_ns != 0 && !archiver->view.is_located;
-}
-
-static bool
 is_behind(Archiver *archiver)
 {
 	uint64_t now_ns = archiver->facts.now_ns;
@@ -46,7 +40,6 @@ is_behind(Archiver *archiver)
 
 	return backlog_age_ns(archiver, now_ns) > limit_ns ||
 		   schedule_is_pending(&archiver->schedule) || archiver->gap_checks > 1 ||
-		   (archiver->facts.own.is_leader && awaits_predecessor(archiver)) ||
 		   (archiver->view.chain.has_gap && archiver->archived.index != 0) ||
 		   (archiver->lanes[LANE_BACKUP].is_running &&
 			now_ns - archiver->lanes[LANE_BACKUP].began_ns > limit_ns) ||
@@ -62,7 +55,8 @@ advance_archived(Archiver *archiver)
 	const Chain *chain = &view->chain;
 	const MemberPosition *own = &archiver->facts.own;
 
-	if (!chain->is_own || chain->reach == 0 || chain->has_gap || view->is_superseded ||
+	if (!chain->is_own || chain->reach == 0 || chain->has_gap ||
+		(archiver->settings.kind->has_histories && view->standing != STANDING_CURRENT) ||
 		view->was_refused)
 		return false;
 	if (own->has_leader && chain->base.last_index <= own->applied.index &&
@@ -80,11 +74,11 @@ archiver_status(Archiver *archiver)
 {
 	const ArchiveFacts *facts = &archiver->facts;
 	bool is_held = archiver->hold != ARCHIVE_HOLD_NONE;
-	ArchiveStatus status = {.is_stopped = archiver->is_foreign,
-							.is_failing = (archiver->view.is_superseded && !is_held) ||
-										  archiver->view.was_refused || facts->staging_fails ||
-										  archiver->schedule.attempts.is_failing,
-							.is_behind = !archiver->is_foreign && !is_held && is_behind(archiver)};
+	ArchiveStatus status = {
+		.is_stopped = archiver->is_foreign || archiver->view.standing == STANDING_NEWCOMER,
+		.is_failing = archiver->view.standing == STANDING_CONTESTED || archiver->view.was_refused ||
+					  facts->staging_fails || archiver->schedule.attempts.is_failing,
+		.is_behind = !archiver->is_foreign && !is_held && is_behind(archiver)};
 
 	/* A file that was discarded will not be copied any more. */
 	archiver->fails[SEND_PARTS] &= facts->queue.part_count > 0;

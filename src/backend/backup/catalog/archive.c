@@ -8,12 +8,19 @@
  */
 #include "rusd.h"
 
+#include <time.h>
+
 #include "archive_int.h"
+#include "backup/catalog/lineage.h"
+#include "base/port/fault.h"
 #include "etcdformat/bolt/schema.h"
 #include "storage_int.h"
 
 /* So many of the last files are tried to find the revision or term at which a history ends. */
 #define END_FILES_MAX 4
+#define RUN_CHOOSE "run rusdctl snapshot choose with"
+/* The space for one directory in a message. */
+#define CHOICE_BYTES 100
 #define NOT_LATEST "this may not be the latest state: "
 
 /* Handles a sign of later writes, which archive->message describes [restore-7]. */
@@ -43,24 +50,13 @@ next_backup(const Archive *archive, const ArchivedFile *file, int step)
 	return NULL;
 }
 
-static uint64_t
-meta_number(BoltFile *file, const char *name, uint64_t absent)
-{
-	uint64_t number;
-	Bytes value;
-
-	if (bolt_find(file, schema_bucket_names[SCHEMA_META], name, &value) == RUSD_OK &&
-		schema_take_number(value, &number))
-		return number;
-	return absent;
-}
-
 static Status
 read_position(Archive *archive, BoltFile *file)
 {
-	archive->index = archive->reached_index = meta_number(file, SCHEMA_META_INDEX, UINT64_MAX);
-	archive->term = meta_number(file, SCHEMA_META_TERM, 0);
-	archive->cluster_id = meta_number(file, SCHEMA_META_CLUSTER, UINT64_MAX);
+	archive->index = archive->reached_index =
+		backup_meta_number(file, SCHEMA_META_INDEX, UINT64_MAX);
+	archive->term = backup_meta_number(file, SCHEMA_META_TERM, 0);
+	archive->cluster_id = backup_meta_number(file, SCHEMA_META_CLUSTER, UINT64_MAX);
 	archive->reached_ms = 0;
 	if (archive->backup.status != RUSD_OK)
 		return archive->backup.status;
@@ -165,9 +161,8 @@ choose_backup(Archive *archive)
 	if (oldest == NULL && archive_has_target(archive))
 		return RUSD_END;
 	if (oldest == NULL)
-		return archive_fail(
-			archive, RUSD_NOT_FOUND, "", "this history has WAL parts but no backup%s",
-			*archive->history != '\0' ? ": to give up its writes, move the directory away" : "");
+		return archive_fail(archive, RUSD_NOT_FOUND, "",
+							"this history has WAL parts but no backup");
 	if (archive->purpose == PURPOSE_CHANGES && !archive_has_target(archive))
 		return open_oldest_backup(archive, oldest);
 	if (archive->target.wall_ms != 0)
@@ -232,7 +227,7 @@ read_history_end(Archive *archive)
 				 archive_open_backup(archive, file) == RUSD_OK)
 		{
 			revision = (int64_t) schema_newest_revision(&archive->backup.bolt);
-			cluster_id = meta_number(&archive->backup.bolt, SCHEMA_META_CLUSTER, 0);
+			cluster_id = backup_meta_number(&archive->backup.bolt, SCHEMA_META_CLUSTER, 0);
 		}
 	}
 	archive_close_backup(archive);
@@ -240,35 +235,12 @@ read_history_end(Archive *archive)
 	return cluster_id;
 }
 
-uint64_t
-archive_peek_term(Archive *archive, const ArchivedFile *file)
-{
-	char name[PART_NAME_BYTES];
-	PartHeader header;
-	uint64_t term = 0;
-
-	if (file->is_backup)
-	{
-		if (archive_peek_backup(archive, file))
-			term = meta_number(&archive->backup.bolt, SCHEMA_META_TERM, 0);
-		archive_close_backup(archive);
-	}
-	/* A listing without details has no size to validate the header against. */
-	else if (archive_read(archive, archived_name(file, name), 0, sizeof(header), &header) ==
-				 RUSD_OK &&
-			 part_validate_header(&header, sizeof(header) + header.records_bytes) == NULL)
-		term = term_untagged(header.last_term);
-	return term;
-}
-
 bool
 archive_find_end(Storage *storage, const char *directory, const ArchivedFiles *listed,
 				 LogPosition *end)
 {
-	Archive archive = {.catalog = &(Catalog){.storage = storage}};
 	LogPosition known = {0};
 
-	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
 	/* A part may end after a file that follows it, and the last one may be an unfinished upload. */
 	for (uint32_t i = listed->count, failures = 0; i > 0 && failures < END_FILES_MAX; i--)
 	{
@@ -277,7 +249,7 @@ archive_find_end(Storage *storage, const char *directory, const ArchivedFiles *l
 
 		if (file->last_index <= known.index)
 			continue;
-		term = archive_peek_term(&archive, file);
+		term = archive_peek_term_in(storage, directory, file);
 		if (term != 0)
 			known = (LogPosition){term, file->last_index};
 		failures += term == 0;
@@ -304,8 +276,8 @@ use_given_backup(Archive *archive)
 	return status;
 }
 
-static Status
-enter_history(Archive *archive, const char *name)
+static void
+set_location(Archive *archive, const char *name)
 {
 	const Storage *storage = archive->catalog->storage;
 
@@ -314,6 +286,12 @@ enter_history(Archive *archive, const char *name)
 	(void) snprintf(archive->location, sizeof(archive->location), "%s%s%s",
 					storage_is_remote(storage) ? "archive" : storage->path,
 					*name != '\0' ? "/" : "", name);
+}
+
+static Status
+enter_history(Archive *archive, const char *name)
+{
+	set_location(archive, name);
 	archive->stop_index = UINT64_MAX;
 	return archive_list(archive);
 }
@@ -339,11 +317,14 @@ check_refusal(Archive *archive)
 		(*archive->history == '\0' && archive->purpose == PURPOSE_MANUAL))
 		return RUSD_OK;
 	return archive_doubt(
-		archive, archive_fail(archive, RUSD_INVALID, "",
-							  "another cluster ran at the same time, and may have later writes: "
-							  "to restore this directory without them, remove its file %s; if that "
-							  "cluster has its own directory, rusdctl snapshot choose selects it",
-							  archive->listed.refusal));
+		archive,
+		archive_fail(archive, RUSD_INVALID, "",
+					 "another cluster ran at the same time, and may have later writes: "
+					 "to restore this directory without them, remove its file %s%s%s",
+					 archive->listed.refusal,
+					 *archive->history != '\0' ? ", or " RUN_CHOOSE " that cluster's directory or "
+											   : "",
+					 archive->history));
 }
 
 /* ---- all histories ---- */
@@ -351,16 +332,28 @@ check_refusal(Archive *archive)
 static bool
 is_flat(const Catalog *catalog)
 {
-	return catalog->history_count == 0 ||
-		   (catalog->has_files && !storage_is_remote(catalog->storage));
+	return !catalog->has_own_token || (catalog->has_files && !storage_is_remote(catalog->storage));
+}
+
+static void
+note_replaced(Archive *archive, const CatalogHistory *history, uint64_t last_index)
+{
+	lineage_add(&archive->lineage,
+				(Replaced){history->sequence, history->id, .up_to.index = last_index});
 }
 
 static Status
 open_flat(Archive *archive)
 {
 	Status status = enter_history(archive, "");
+	CatalogHistory named;
 
-	if (status == RUSD_OK && archive->catalog->history_count > 0)
+	/* The path may end with the directory of a history. */
+	for (const char *at = archive->catalog->storage->path; *at != '\0';
+		 at += Max(strcspn(at, ":/"), 1))
+		if (catalog_parse_history(at, &named))
+			note_replaced(archive, &named, archive->listed.last_index);
+	if (status == RUSD_OK && archive->catalog->has_own_token)
 		status = archive_doubt(
 			archive, archive_fail(archive, RUSD_INVALID, "",
 								  NOT_LATEST "the directory also has histories in subdirectories"));
@@ -373,63 +366,196 @@ open_flat(Archive *archive)
 	return status;
 }
 
+/* Adds the directories that have a backup to the message: the current ones, or else any. */
 static Status
-check_rivals(Archive *archive, const CatalogHistory *history)
+advise_choice(Archive *archive, Status status)
 {
-	if (history > archive->catalog->histories && history[-1].sequence == history->sequence)
-		return archive_fail(
-			archive, RUSD_INVALID, "",
-			"this history and %s began at the same time: move the unwanted one away",
-			history[-1].name);
-	return check_refusal(archive);
+	Catalog *catalog = archive->catalog;
+	char *end = archive->message + strlen(archive->message);
+	const char *lead = ": to give up all other writes, " RUN_CHOOSE;
+	bool has_current = false;
+
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		has_current |= catalog->histories[i].is_current &&
+					   lineage_stand_in(catalog, &catalog->histories[i]) != NULL;
+	for (uint32_t i = catalog->history_count; i > 0; i--)
+	{
+		CatalogHistory *history = &catalog->histories[i - 1], *source;
+		Archive reader = {.catalog = catalog};
+		char time[24];
+
+		if (history->token != catalog->token || (has_current && !history->is_current) ||
+			(source = lineage_stand_in(catalog, history)) == NULL)
+			continue;
+		if (strlen(archive->message) + strlen(lead) + CHOICE_BYTES >= sizeof(archive->message))
+			break;
+		if (enter_history(&reader, source->name) == RUSD_OK)
+			(void) read_history_end(&reader);
+		archive_close(&reader);
+		(void) strftime(
+			time, sizeof(time), "%FT%TZ",
+			gmtime_r(&(time_t){(time_t) (source->stored_ns / 1000000000)}, &(struct tm){0}));
+		end += snprintf(end, strlen(lead) + CHOICE_BYTES, "%s %.42s (revision %" PRId64 ", %s)",
+						lead, history->name, reader.highest_revision, time);
+		lead = " or";
+	}
+	return status;
 }
 
-/* Raises *last_index to the end of a chosen directory for which an earlier one stands in. */
+/* A descendant with another token is either the cluster itself, or a clone next to it. */
 static Status
-open_newest_history(Archive *archive, uint64_t *last_index)
+check_other_tokens(Archive *archive, CatalogHistory *history)
 {
-	const Catalog *catalog = archive->catalog;
+	Catalog *catalog = archive->catalog;
+	const CatalogHistory *successor = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
+
+	if (FAULT(archive_token_hides_child))
+		return RUSD_OK;
+	if (successor != NULL)
+		return archive_fail(
+			archive, RUSD_INVALID, "",
+			"%s, with another --initial-cluster-token, has replaced this token's history: use that "
+			"token, or " RUN_CHOOSE " %s to move it to this one, or with %s to give up its writes",
+			successor->name,
+			catalog_name_history(successor->sequence, catalog->token, successor->id).name,
+			history->name);
+	for (CatalogHistory *later = history + 1; later < catalog->histories + catalog->history_count;
+		 later++)
+	{
+		if (later->token == catalog->token || !lineage_follows(catalog, later, history))
+			continue;
+		(void) archive_fail(archive, RUSD_OK, "",
+							NOT_LATEST
+							"%s, with another --initial-cluster-token, descends from this history",
+							later->name);
+		archive->warn(archive->message);
+	}
+	return RUSD_OK;
+}
+
+/* [restore-9]  Of several, a given backup selects its own, and a listing of changes the last active. */
+static Status
+find_current_history(Archive *archive, CatalogHistory **current)
+{
+	Catalog *catalog = archive->catalog;
+	uint32_t count = lineage_mark_current(catalog);
+	CatalogHistory *given =
+		archive->file == NULL
+			? NULL
+			: catalog_find(catalog, backup_meta_number(archive->file, SCHEMA_META_HISTORY, 0));
+	Status status = RUSD_OK;
+
+	*current = NULL;
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].is_current &&
+			(*current == NULL || catalog->histories[i].stored_ns >= (*current)->stored_ns))
+			*current = &catalog->histories[i];
+	if (count > 1 && given != NULL)
+		*current = given;
+	else if (count > 1)
+		status = advise_choice(
+			archive, archive_fail(archive, RUSD_INVALID, "", "several histories are current"));
+	else if (count == 1)
+		status = check_other_tokens(archive, *current);
+	if (status != RUSD_OK && archive->purpose == PURPOSE_CHANGES)
+	{
+		archive->warn(archive->message);
+		return RUSD_OK;
+	}
+	return status;
+}
+
+/* A child that was lost before its first backup has still given up the writes after its target. */
+static void
+adopt_pending_target(Archive *archive, CatalogHistory *history)
+{
+	if (archive_has_target(archive) || archive->file != NULL || archive->purpose == PURPOSE_CHANGES)
+		return;
+	archive->target.revision = lineage_pending_target(archive->catalog, history);
+	if (!archive_has_target(archive))
+		return;
+	(void) archive_fail(
+		archive, RUSD_OK, "",
+		"stopping at revision %" PRId64
+		" like an earlier restore, which has left no backup: for the later writes, " RUN_CHOOSE
+		" %s",
+		archive->target.revision, history->name);
+	archive->warn(archive->message);
+}
+
+/* Walks up the ancestors.  Sets *last_index to the end of a directory for which another stands in. */
+static Status
+open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *last_index)
+{
+	Catalog *catalog = archive->catalog;
 	const ArchivedFiles *listed = &archive->listed;
-	const CatalogHistory *chosen = NULL;
+	bool was_chosen = false;
 	Status status = RUSD_END;
 
-	for (uint32_t i = catalog->history_count; i > 0 && status == RUSD_END; i--)
+	while (history != NULL && status == RUSD_END)
 	{
-		const CatalogHistory *history = &catalog->histories[i - 1];
+		CatalogHistory *parent = lineage_parent(catalog, catalog_measure(catalog, history));
 
-		if (chosen != NULL && history->id != chosen->id)
-		{
-			/* Clients may have seen the rival's revisions [restore-8]. */
-			if (archive->purpose == PURPOSE_UNATTENDED &&
-				enter_history(archive, history->name) == RUSD_OK)
-				(void) read_history_end(archive);
-			continue;
-		}
 		status = enter_history(archive, history->name);
-		/*
-		 * The operator's choice has settled which history is the latest.  But a target may lie in
-		 * entries that a rollback has abandoned.
-		 */
-		if (status == RUSD_OK && chosen != NULL && archive->is_older_history)
+		/* A choice has settled a refusal, but a target may lie in entries that it has abandoned. */
+		if (status == RUSD_OK && (!was_chosen || archive->is_older_history))
 			status = check_refusal(archive);
-		else if (status == RUSD_OK && chosen == NULL)
-			status = check_rivals(archive, history);
 		if (status != RUSD_OK)
 			return status;
-		if (chosen != NULL)
+		if (was_chosen)
 			archive->listed.refusal[0] = '\0';
+		note_replaced(archive, history, listed->last_index);
 		status = RUSD_END;
 		if (listed->is_chosen && archived_newest_backup(listed) == NULL)
-			*last_index = Max(*last_index, listed->wal_end);
+			*last_index = was_chosen ? *last_index : listed->wal_end;
 		else if (listed->count > 0)
 		{
 			status = try_history(archive);
 			archive->is_older_history |= status == RUSD_END;
-			chosen = NULL;
+			was_chosen = false;
+			/* Only a target gives up writes. */
+			if (status == RUSD_END && !archive_has_target(archive))
+				archive->lineage.count = 0;
 		}
-		if (listed->is_chosen)
-			chosen = history;
+		was_chosen |= listed->is_chosen;
+		/* A given backup may belong to any history. */
+		history = parent == NULL && archive->file != NULL && history > catalog->histories
+					  ? history - 1
+					  : parent;
 	}
+	return status;
+}
+
+static Status
+open_current_history(Archive *archive, uint64_t *last_index)
+{
+	Catalog *catalog = archive->catalog;
+	CatalogHistory *current;
+	Status status;
+
+	set_location(archive, "");
+	status = find_current_history(archive, &current);
+	if (status == RUSD_OK && current != NULL)
+		adopt_pending_target(archive, current);
+	for (uint32_t i = 0; i < catalog->history_count && status == RUSD_OK && current != NULL; i++)
+	{
+		CatalogHistory *other = &catalog->histories[i];
+
+		if (archive->purpose == PURPOSE_CHANGES || !lineage_follows(catalog, current, other))
+			continue;
+		/* There is no record to inherit. */
+		if (!current->has_record)
+			note_replaced(archive, other, catalog_measure(catalog, other)->end.index);
+		/* Clients may have seen the revisions of a rival [restore-8]. */
+		if (current->is_chosen && archive->purpose == PURPOSE_UNATTENDED &&
+			enter_history(archive, other->name) == RUSD_OK)
+			(void) read_history_end(archive);
+	}
+	if (status == RUSD_OK && !catalog->is_incomplete)
+		status = open_history_or_ancestor(archive, current, last_index);
+	if (catalog->is_incomplete)
+		return archive_fail(archive, RUSD_IO, "", "directory is unreadable: %s",
+							catalog->storage->message);
 	return status;
 }
 
@@ -471,15 +597,17 @@ report_no_backup(Archive *archive)
 static void
 warn_of_later_histories(Archive *archive)
 {
-	const Catalog *catalog = archive->catalog;
+	CatalogHistory source;
 
 	if (archive->is_older_history)
 		(void) archive_fail(archive, RUSD_OK, "",
 							"the %s lies in this older history: later histories are left out",
 							archive->file != NULL ? "backup" : "target");
 	/* An automatic restore reports this itself. */
-	else if (archive->purpose != PURPOSE_UNATTENDED && !is_flat(catalog) &&
-			 catalog_restores(catalog, catalog->histories[catalog->history_count - 1].sequence, "")
+	else if (archive->purpose != PURPOSE_UNATTENDED &&
+			 catalog_parse_history(archive->history, &source) &&
+			 catalog_restores(archive->catalog, catalog_find(archive->catalog, source.id)->sequence,
+							  "")
 				 .has_later_start)
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST "a cluster was restored later, and has stored no backup");
@@ -493,10 +621,14 @@ archive_open(Archive *archive)
 {
 	uint64_t last_index = 0;
 	Status status =
-		is_flat(archive->catalog) ? open_flat(archive) : open_newest_history(archive, &last_index);
+		is_flat(archive->catalog) ? open_flat(archive) : open_current_history(archive, &last_index);
 
+	if (status == RUSD_END)
+		status = report_no_backup(archive);
+	if (status == RUSD_NOT_FOUND && !archive_has_target(archive) && archive->file == NULL)
+		return advise_choice(archive, status);
 	if (status != RUSD_OK)
-		return status == RUSD_END ? report_no_backup(archive) : status;
+		return status;
 	warn_of_later_histories(archive);
 	if (archive->file == NULL)
 		archive->file = &archive->backup.bolt;
@@ -504,26 +636,39 @@ archive_open(Archive *archive)
 		archive->target = (RestoreTarget){.revision = 0};
 	if (archive_has_target(archive))
 		return RUSD_OK;
-	return check_reaches_end(archive, Max(last_index, archive->listed.last_index));
+	status = check_reaches_end(archive, Max(last_index, archive->listed.last_index));
+	return status == RUSD_DAMAGED && last_index > archive->listed.last_index
+			   ? advise_choice(archive, status)
+			   : status;
+}
+
+Lineage
+archive_lineage(const Archive *archive)
+{
+	Lineage lineage = archive->lineage;
+
+	for (uint32_t i = 0; i < lineage.count && archive_has_target(archive); i++)
+		lineage.entries[i].revision = archive->revision;
+	return lineage;
 }
 
 Status
 archive_open_history(Archive *archive, uint64_t history_id)
 {
-	const Catalog *catalog = archive->catalog;
-	CatalogHistory own;
-	bool has_own = catalog_find(catalog, history_id, &own);
+	Catalog *catalog = archive->catalog;
+	const CatalogHistory *own = catalog_find(catalog, history_id);
 	Status status = RUSD_OK;
 
 	if (is_flat(catalog))
 		return enter_history(archive, "");
 	for (uint32_t i = catalog->history_count; i > 0 && status == RUSD_OK; i--)
 	{
-		if (archive->listed.count == 0 && (!has_own || catalog->histories[i - 1].id == history_id))
-			status = enter_history(archive, catalog->histories[i - 1].name);
+		const CatalogHistory *history = &catalog->histories[i - 1];
+
+		if (archive->listed.count == 0 && (own == NULL || history->id == history_id))
+			status = enter_history(archive, history->name);
+		archive->is_older_history |= own != NULL && lineage_follows(catalog, history, own);
 	}
-	archive->is_older_history =
-		has_own && catalog->histories[catalog->history_count - 1].id != history_id;
 	return status;
 }
 

@@ -51,6 +51,8 @@ extern Status archive_read_part(Archive *archive, const ArchivedFile *file, bool
 extern bool archive_peek_backup(Archive *archive, const ArchivedFile *file);
 /* Returns a backup's revision without verifying the file, or 0. */
 extern int64_t archive_peek_revision(Archive *archive, const ArchivedFile *file);
+extern uint64_t archive_peek_term_in(Storage *storage, const char *directory,
+									 const ArchivedFile *file);
 extern void archive_close_backup(Archive *archive);
 
 /* targettime.c.  Sets stop_index from the entries at or after `begin`, or to 0 if all are later. */

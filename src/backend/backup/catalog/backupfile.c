@@ -157,6 +157,48 @@ archive_peek_revision(Archive *archive, const ArchivedFile *file)
 	return (int64_t) schema_newest_revision(&archive->backup.bolt);
 }
 
+uint64_t
+backup_meta_number(BoltFile *file, const char *name, uint64_t absent)
+{
+	uint64_t number;
+	Bytes value;
+
+	if (bolt_find(file, schema_bucket_names[SCHEMA_META], name, &value) == RUSD_OK &&
+		schema_take_number(value, &number))
+		return number;
+	return absent;
+}
+
+uint64_t
+archive_peek_term(Archive *archive, const ArchivedFile *file)
+{
+	char name[PART_NAME_BYTES];
+	PartHeader header;
+	uint64_t term = 0;
+
+	if (file->is_backup)
+	{
+		if (archive_peek_backup(archive, file))
+			term = backup_meta_number(&archive->backup.bolt, SCHEMA_META_TERM, 0);
+		archive_close_backup(archive);
+	}
+	/* A listing without details has no size to validate the header against. */
+	else if (archive_read(archive, archived_name(file, name), 0, sizeof(header), &header) ==
+				 RUSD_OK &&
+			 part_validate_header(&header, sizeof(header) + header.records_bytes) == NULL)
+		term = term_untagged(header.last_term);
+	return term;
+}
+
+uint64_t
+archive_peek_term_in(Storage *storage, const char *directory, const ArchivedFile *file)
+{
+	Archive archive = {.catalog = &(Catalog){.storage = storage}};
+
+	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
+	return archive_peek_term(&archive, file);
+}
+
 /* ---- the first pass ---- */
 
 typedef struct BackupPass

@@ -15,20 +15,55 @@
 #include "storage_int.h"
 
 #define HISTORY_FORMAT "%08" PRIu32 "-%016" PRIx64 "-%016" PRIx64
+#define RECORD_FORMAT                                                                              \
+	LINEAGE_NAME "-%" PRIu64 "-%" PRIx64 "-%" PRIu64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-"       \
+																						 "%" PRIx64
 #define MARKER_RESTORED "restored"
 
 /* ---- histories ---- */
 
 bool
-catalog_parse_history(const char *name, CatalogHistory *history, uint64_t *token)
+catalog_parse_history(const char *name, CatalogHistory *history)
 {
 	int length = 0;
 
-	if (sscanf(name, "%8" SCNu32 "-%16" SCNx64 "-%16" SCNx64 "%n", &history->sequence, token,
-			   &history->id, &length) != 3)
+	*history = (CatalogHistory){.id = 0};
+	if (sscanf(name, "%8" SCNu32 "-%16" SCNx64 "-%16" SCNx64 "%n", &history->sequence,
+			   &history->token, &history->id, &length) != 3)
 		return false;
 	(void) snprintf(history->name, sizeof(history->name), "%.*s", length, name);
 	return name[length] == '\0' || strcmp(name + length, "/") == 0;
+}
+
+static bool
+catalog_parse_record(const char *name, CatalogRecord *record)
+{
+	Replaced *entry = &record->replaced;
+	int length = 0;
+
+	return sscanf(name, RECORD_FORMAT "%n", &record->sequence, &record->id, &entry->sequence,
+				  &entry->history_id, &entry->up_to.term, &entry->up_to.index,
+				  (uint64_t *) &entry->revision, &length) == 7 &&
+		   name[length] == '\0';
+}
+
+static bool
+catalog_add_record(Catalog *catalog, CatalogRecord record)
+{
+	if (!catalog_grow(&catalog->records, catalog->record_count, sizeof(record)))
+		return storage_fail(catalog->storage, "out of memory");
+	catalog->records[catalog->record_count++] = record;
+	return true;
+}
+
+static void
+catalog_note_records(Catalog *catalog)
+{
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		for (uint32_t n = 0; n < catalog->record_count; n++)
+			catalog->histories[i].has_record |=
+				catalog->records[n].sequence == catalog->histories[i].sequence &&
+				catalog->records[n].id == catalog->histories[i].id;
 }
 
 static bool
@@ -36,21 +71,22 @@ catalog_add_entry(void *arg, const StorageEntry *entry)
 {
 	Catalog *catalog = arg;
 	CatalogHistory history;
+	CatalogRecord record;
 	ArchivedFile file;
-	uint64_t token;
 
-	if (strchr(entry->name, '/') != NULL && catalog_parse_history(entry->name, &history, &token))
+	if (strchr(entry->name, '/') != NULL && catalog_parse_history(entry->name, &history))
 	{
 		catalog->last_sequence = Max(catalog->last_sequence, history.sequence);
 		if (catalog->token == 0)
-			catalog->token = token;
-		catalog->has_other_token |= token != catalog->token;
-		if (token != catalog->token)
-			return true;
+			catalog->token = history.token;
+		catalog->has_own_token |= history.token == catalog->token;
+		catalog->has_other_token |= history.token != catalog->token;
 		if (!catalog_grow(&catalog->histories, catalog->history_count, sizeof(history)))
 			return false;
 		catalog->histories[catalog->history_count++] = history;
 	}
+	else if (catalog_parse_record(entry->name, &record))
+		return catalog_add_record(catalog, record);
 	else if (archived_parse(entry, &file))
 		catalog->has_files = true;
 	else if (strlen(entry->name) < CATALOG_NAME_BYTES)
@@ -68,15 +104,10 @@ catalog_add_entry(void *arg, const StorageEntry *entry)
 static int
 catalog_compare_histories(const void *a, const void *b)
 {
-	const CatalogHistory *left = a;
-	const CatalogHistory *right = b;
-
-	if (left->sequence != right->sequence)
-		return left->sequence < right->sequence ? -1 : 1;
-	return (left->id > right->id) - (left->id < right->id);
+	return strcmp(((const CatalogHistory *) a)->name, ((const CatalogHistory *) b)->name);
 }
 
-static uint64_t
+uint64_t
 catalog_token_digest(const char *token)
 {
 	uint8_t bytes[BOLT_DIGEST_BYTES];
@@ -130,6 +161,7 @@ catalog_read_by_digest(Catalog *catalog, Storage *storage, uint64_t token)
 	if (catalog->history_count > 0)
 		qsort(catalog->histories, catalog->history_count, sizeof(CatalogHistory),
 			  catalog_compare_histories);
+	catalog_note_records(catalog);
 	/* A history must follow the marker of its restore, even if older ones were removed. */
 	for (uint32_t i = 0; i < catalog->marker_count; i++)
 		if (catalog_parse_restore(catalog->markers[i].name, &marker))
@@ -141,49 +173,63 @@ void
 catalog_free(Catalog *catalog)
 {
 	free(catalog->histories);
+	free(catalog->records);
 	free(catalog->markers);
 }
 
-bool
-catalog_find(const Catalog *catalog, uint64_t id, CatalogHistory *history)
+CatalogHistory *
+catalog_find(const Catalog *catalog, uint64_t id)
 {
 	for (uint32_t i = catalog->history_count; i > 0; i--)
-	{
-		*history = catalog->histories[i - 1];
-		if (history->id == id)
-			return true;
-	}
-	*history = catalog_next_history(catalog, id);
-	return false;
+		if (catalog->histories[i - 1].id == id)
+			return &catalog->histories[i - 1];
+	return NULL;
 }
 
 CatalogHistory
-catalog_next_history(const Catalog *catalog, uint64_t id)
+catalog_name_history(uint32_t sequence, uint64_t token, uint64_t id)
 {
-	CatalogHistory history = {.sequence = catalog->last_sequence + 1, .id = id};
+	CatalogHistory history = {.sequence = sequence, .token = token, .id = id};
 
-	(void) snprintf(history.name, sizeof(history.name), HISTORY_FORMAT, history.sequence,
-					catalog->token, id);
+	(void) snprintf(history.name, sizeof(history.name), HISTORY_FORMAT, sequence, token, id);
+	return history;
+}
+
+CatalogHistory *
+catalog_measure(Catalog *catalog, CatalogHistory *history)
+{
+	ArchivedFiles listed = {.from_index = UINT64_MAX};
+
+	if (history->is_measured || catalog->is_incomplete)
+		return history;
+	catalog->is_incomplete = !archived_list(catalog->storage, history->name, &listed);
+	history->is_measured = true;
+	history->has_files |= listed.last_index != 0;
+	history->has_backup = archived_newest_backup(&listed) != NULL;
+	history->is_chosen = listed.is_chosen;
+	history->end.index = listed.last_index;
+	history->last_file = listed.last_file;
+	history->stored_ns = listed.stored_ns;
+	free(listed.files);
 	return history;
 }
 
 bool
-catalog_choose(Storage *storage, const char *name, CatalogHistory *created)
+catalog_put_record(Catalog *catalog, const CatalogHistory *history, Replaced replaced)
 {
-	CatalogHistory named;
-	Catalog catalog;
-	uint64_t token;
-	bool good;
+	CatalogRecord record = {history->sequence, history->id, replaced};
+	char name[2 * CATALOG_NAME_BYTES];
 
-	Check(catalog_parse_history(name, &named, &token));
-	good = catalog_read_by_digest(&catalog, storage, token);
-	/* A member whose directory was removed names the one that it would create. */
-	if (good && (catalog.history_count == 0 || (!catalog_find(&catalog, named.id, created) &&
-												created->sequence != named.sequence)))
-		good = storage_fail(storage, "it has no history %s", named.name);
-	*created = catalog_next_history(&catalog, named.id);
-	catalog_free(&catalog);
-	return good && storage_touch(storage, created->name, ARCHIVE_CHOSEN);
+	for (uint32_t i = 0; i < catalog->record_count; i++)
+		if (memcmp(&catalog->records[i], &record, sizeof(record)) == 0)
+			return true;
+	(void) snprintf(name, sizeof(name), RECORD_FORMAT, record.sequence, record.id,
+					replaced.sequence, replaced.history_id, replaced.up_to.term,
+					replaced.up_to.index, (uint64_t) replaced.revision);
+	if (!storage_touch(catalog->storage, "", name) || !catalog_add_record(catalog, record))
+		return false;
+	catalog_note_records(catalog);
+	return true;
 }
 
 /* ---- markers ---- */
@@ -252,8 +298,7 @@ catalog_restores(const Catalog *catalog, uint32_t sequence, const char *target)
 		restores.revision = Max(restores.revision, marker.revision);
 		restores.is_target_used |= marker.sequence < sequence && strcmp(marker.target, target) == 0;
 		restores.has_later_start |= marker.sequence >= sequence;
-		if (marker.sequence >= sequence)
-			restores.later_ns = Max(restores.later_ns, catalog->markers[i].stored_ns);
+		restores.stored_ns = Max(restores.stored_ns, catalog->markers[i].stored_ns);
 	}
 	return restores;
 }
@@ -287,17 +332,24 @@ catalog_heartbeat_s(uint64_t archive_timeout_ns)
 }
 
 bool
-catalog_put_heartbeat(Storage *storage, const char *token, uint32_t sequence, uint32_t period_s)
+catalog_put_heartbeat(Storage *storage, const CatalogHistory *history, uint32_t period_s)
 {
-	Catalog catalog = {.storage = storage, .token = catalog_token_digest(token)};
+	Catalog catalog = {.storage = storage, .token = history->token};
 	char detail[32];
 
-	(void) snprintf(detail, sizeof(detail), "%08" PRIu32 "-%" PRIu32, sequence, period_s);
+	(void) snprintf(detail, sizeof(detail), "%08" PRIu32 "-%" PRIu32, history->sequence, period_s);
 	return catalog_put_marker(&catalog, MARKER_ALIVE, detail);
 }
 
-CatalogHeartbeat
-catalog_heartbeat(const Catalog *catalog, uint32_t sequence)
+typedef struct CatalogHeartbeat
+{
+	uint64_t stored_ns;
+	uint32_t period_s;
+	uint64_t pulse; /* changes with each heartbeat */
+} CatalogHeartbeat;
+
+static CatalogHeartbeat
+catalog_heartbeat(const Catalog *catalog, uint32_t own_sequence)
 {
 	CatalogHeartbeat last = {.stored_ns = 0};
 
@@ -309,7 +361,7 @@ catalog_heartbeat(const Catalog *catalog, uint32_t sequence)
 
 		if (sscanf(marker->name, MARKER_ALIVE "-%16" SCNx64 "-%8" SCNu32 "-%2" SCNu32, &token, &of,
 				   &period_s) != 3 ||
-			token != catalog->token || (sequence != 0 && of != sequence))
+			token != catalog->token || of == own_sequence)
 			continue;
 		last.pulse += marker->stored_ns;
 		last.period_s = marker->stored_ns >= last.stored_ns ? period_s : last.period_s;
@@ -318,24 +370,43 @@ catalog_heartbeat(const Catalog *catalog, uint32_t sequence)
 	return last;
 }
 
+uint32_t
+catalog_heartbeat_period_s(const Catalog *catalog)
+{
+	return catalog_heartbeat(catalog, 0).period_s;
+}
+
+uint64_t
+catalog_pulse(const Catalog *catalog, uint32_t own_sequence)
+{
+	return catalog_heartbeat(catalog, own_sequence).pulse +
+		   ((uint64_t) catalog->history_count << 16) + catalog->record_count;
+}
+
 /* [archive-14]  Stored times are only compared with themselves, and the wait is monotonic. */
 bool
-catalog_watch_owner(const Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch)
+catalog_watch_owner(Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch)
 {
 	CatalogHeartbeat beat = catalog_heartbeat(catalog, 0);
-	ArchivedFiles newest = {.from_index = UINT64_MAX};
 	uint64_t wait_s = SILENT_PERIODS * (uint64_t) Max(beat.period_s, own_period_s);
-	uint32_t count = catalog->history_count;
-	bool good =
-		count == 0 || archived_list(catalog->storage, catalog->histories[count - 1].name, &newest);
-	uint64_t pulse = beat.pulse + newest.stored_ns + newest.last_index + count;
+	uint64_t restored_ns = catalog_restores(catalog, 0, "").stored_ns;
+	uint64_t pulse = beat.pulse;
+	bool good;
 
-	free(newest.files);
-	if (watch->own_sequence != 0)
-		pulse -= catalog_heartbeat(catalog, watch->own_sequence).pulse;
-	if (!good)
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+	{
+		CatalogHistory *history = &catalog->histories[i];
+
+		if (history->token == catalog->token)
+			pulse += 1 + catalog_measure(catalog, history)->stored_ns +
+					 catalog_measure(catalog, history)->end.index;
+	}
+	good = !catalog->is_incomplete;
+	/* Another seed that has just restored the archive needs time for its first heartbeat. */
+	if (!good || restored_ns != watch->restored_ns)
 		watch->since_ns = 0;
-	else if (watch->since_ns == 0 || pulse != watch->pulse)
+	watch->restored_ns = restored_ns;
+	if (good && (watch->since_ns == 0 || pulse != watch->pulse))
 	{
 		watch->changes += watch->since_ns != 0;
 		watch->pulse = pulse;

@@ -96,6 +96,8 @@ archived_add(void *files, const StorageEntry *entry)
 		return true;
 	if (!file.is_backup)
 		found->wal_end = Max(found->wal_end, file.last_index);
+	if (file.last_index >= found->last_index + file.is_backup)
+		found->last_file = file;
 	found->last_index = Max(found->last_index, file.last_index);
 	found->stored_ns = Max(found->stored_ns, file.stored_ns);
 	if (!file.is_backup && file.last_index < found->from_index)

@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/catalog/lineage.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/restore.h"
 #include "base/ipc/process.h"
@@ -50,22 +51,13 @@
 #define RECOVER_DOWNLOAD DATADIR_RECOVERING "/archive"
 #define RECOVER_MEMBER DATADIR_RECOVERING "/member"
 
-/* The end of the newest history that has files. */
-typedef struct ArchiveEnd
-{
-	uint32_t sequence;
-	uint32_t count;
-	uint64_t stored_ns;
-} ArchiveEnd;
-
 /* Shared with the child that builds the member. */
 typedef struct Recovery
 {
-	const Catalog *own; /* of --archive-remote, during a request; NULL without that flag */
+	Catalog *own; /* of --archive-remote, during a request; NULL without that flag */
 	OwnerWatch watch;
-	uint64_t last_restore_ns; /* of the newest marker that the watch has seen */
 	bool is_built;
-	ArchiveEnd end; /* before the download */
+	CatalogHistory end; /* the newest directory with files, before the download */
 	char members[DECLARED_BYTES];
 	char target[CATALOG_NAME_BYTES];
 	RestoredRecord record;
@@ -73,6 +65,7 @@ typedef struct Recovery
 	char error[512];
 	uint32_t failures;
 	uint64_t retry_ns;
+	uint32_t failed_count; /* of directories, so that a choice ends the pause */
 } Recovery;
 
 printf_like(2, 3) static bool recover_fail(Recovery *recovery, const char *format, ...)
@@ -93,32 +86,22 @@ recover_path(const char *name, char path[PATH_MAX])
 }
 
 static bool
-recover_find_end(Recovery *recovery, const Catalog *catalog, ArchiveEnd *end)
+recover_find_end(Recovery *recovery, Catalog *catalog)
 {
-	*end = (ArchiveEnd){.count = 0};
+	recovery->end = (CatalogHistory){.sequence = 0};
 	/* A source may still be growing. */
-	if (catalog != recovery->own)
-		return true;
-	for (uint32_t i = catalog->history_count; i > 0 && end->count == 0; i--)
-	{
-		ArchivedFiles listed = {.count = 0};
-		bool good = archived_list(catalog->storage, catalog->histories[i - 1].name, &listed);
-
-		end->sequence = catalog->histories[i - 1].sequence;
-		end->count = listed.count;
-		end->stored_ns = listed.stored_ns;
-		free(listed.files);
-		if (!good)
-			return recover_fail(recovery, "%s", catalog->storage->message);
-	}
-	return true;
+	for (uint32_t i = 0; i < catalog->history_count && catalog == recovery->own; i++)
+		if (catalog->histories[i].token == catalog->token &&
+			catalog_measure(catalog, &catalog->histories[i])->has_files)
+			recovery->end = catalog->histories[i];
+	return !catalog->is_incomplete || recover_fail(recovery, "%s", catalog->storage->message);
 }
 
 /* ---- building the member ---- */
 
 /* [restore-10] */
 static RestoreTarget
-recover_choose_target(Recovery *recovery, const Catalog *catalog)
+recover_choose_target(Recovery *recovery, Catalog *catalog)
 {
 	RestoreTarget target = {.revision = config.restore_to_revision};
 	const char *stale = NULL;
@@ -171,8 +154,7 @@ recover_found(Recovery *recovery, RestorePlan *plan, InitialEntry entries[2])
 }
 
 static void
-recover_describe(Recovery *recovery, const Catalog *catalog, const char *history,
-				 RestoreTarget target)
+recover_describe(Recovery *recovery, Catalog *catalog, const char *history, RestoreTarget target)
 {
 	RestoredRecord *record = &recovery->record;
 
@@ -205,7 +187,7 @@ recover_write_member(Recovery *recovery, const RestorePlan *plan)
 
 /* The process exits afterwards, so nothing is freed. */
 static bool
-recover_build(Recovery *recovery, const Catalog *catalog)
+recover_build(Recovery *recovery, Catalog *catalog)
 {
 	char download[PATH_MAX], member[PATH_MAX];
 	InitialEntry entries[2];
@@ -242,7 +224,7 @@ recover_build(Recovery *recovery, const Catalog *catalog)
 }
 
 static bool
-recover_build_in_child(Recovery *recovery, const Catalog *catalog, const char *members)
+recover_build_in_child(Recovery *recovery, Catalog *catalog, const char *members)
 {
 	pid_t parent = getpid();
 	int wait_status = 0;
@@ -250,7 +232,7 @@ recover_build_in_child(Recovery *recovery, const Catalog *catalog, const char *m
 
 	recovery->is_built = false;
 	(void) snprintf(recovery->members, sizeof(recovery->members), "%s", members);
-	if (!recover_find_end(recovery, catalog, &recovery->end))
+	if (!recover_find_end(recovery, catalog))
 		return false;
 	recovery->error[0] = '\0';
 	pid = fork();
@@ -304,26 +286,26 @@ recover_install(Recovery *recovery, const char *members, ArchiveState *state)
 
 /* [membership-9] */
 static void
-recover_classify(const Catalog *catalog, ArchiveReply *reply)
+recover_classify(Catalog *catalog, ArchiveReply *reply)
 {
 	const char *text = "--archive-remote has backups or WAL of an earlier cluster, which "
 					   "--initial-cluster-state=auto with --restore-from-archive can restore";
 
 	reply->state = ARCHIVE_OCCUPIED;
-	if (catalog->history_count == 0 && catalog->has_other_token)
+	if (!catalog->has_own_token && catalog->has_other_token)
 		text = "--archive-remote has backups or WAL of a cluster with another "
 			   "--initial-cluster-token (correct the token or the path)";
-	else if (catalog->history_count == 0 && catalog->has_files)
+	else if (!catalog->has_own_token && catalog->has_files)
 		text = "--archive-remote has backups or WAL parts of an unknown cluster (correct the path, "
 			   "or restore them with rusdctl snapshot restore --archive-remote)";
-	else if (catalog->history_count == 0 && catalog_restores(catalog, 0, "").revision != 0)
+	else if (!catalog->has_own_token && catalog_restores(catalog, 0, "").revision != 0)
 		text = "--archive-remote records an earlier restore, but its backups are gone, as if the "
 			   "bucket was emptied";
 	/* After a deletion or a change of the crypt password, a heartbeat may be all that is visible. */
-	else if (catalog->history_count == 0 && (catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0 ||
-											 catalog_heartbeat(catalog, 0).stored_ns != 0))
+	else if (!catalog->has_own_token && (catalog_marker_ns(catalog, MARKER_BEGUN, "") != 0 ||
+										 catalog_heartbeat_period_s(catalog) != 0))
 		text = "--archive-remote records an earlier cluster, but has no backup of it";
-	else if (catalog->history_count == 0)
+	else if (!catalog->has_own_token)
 	{
 		reply->state = ARCHIVE_EMPTY;
 		text = "--archive-remote has no backup";
@@ -346,13 +328,8 @@ recover_report_unreadable(const char *flag, const Storage *storage, ArchiveReply
 static bool
 recover_await_owner(Recovery *recovery, ArchiveReply *reply)
 {
-	uint64_t restore_ns = catalog_restores(recovery->own, 0, "").later_ns;
 	OwnerWatch *watch = &recovery->watch;
 
-	/* Another seed has just restored the archive, and needs time for its first heartbeat. */
-	if (restore_ns != recovery->last_restore_ns)
-		watch->since_ns = 0;
-	recovery->last_restore_ns = restore_ns;
 	if (!catalog_watch_owner(recovery->own, catalog_heartbeat_s((uint64_t) config.archive_timeout),
 							 watch))
 		recover_report_unreadable("--archive-remote", recovery->own->storage, reply);
@@ -366,7 +343,7 @@ recover_await_owner(Recovery *recovery, ArchiveReply *reply)
 }
 
 static void
-recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *request,
+recover_step(Recovery *recovery, Catalog *catalog, const ArchiveRequest *request,
 			 ArchiveReply *reply)
 {
 	const char *flag = catalog == recovery->own ? "--archive-remote" : "--restore-source";
@@ -406,9 +383,11 @@ recover_step(Recovery *recovery, const Catalog *catalog, const ArchiveRequest *r
 		(void) staging_remove(my_folder, DATADIR_RECOVERING);
 		recovery->is_built = false;
 		recovery->failures++;
+		recovery->failed_count = catalog->history_count;
 		recovery->retry_ns = clock_os.monotonic_ns(&clock_os) + pause_s * NS_PER_S;
 	}
-	if (!good || clock_os.monotonic_ns(&clock_os) < recovery->retry_ns)
+	if (!good || (clock_os.monotonic_ns(&clock_os) < recovery->retry_ns &&
+				  catalog->history_count == recovery->failed_count))
 	{
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text), "could not restore %s: %.460s", flag,
@@ -431,7 +410,7 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 	}
 	if (!good)
 		recover_report_unreadable("--restore-source", &storage, reply);
-	else if (catalog.history_count == 0 && (catalog.has_other_token || !catalog.has_files))
+	else if (!catalog.has_own_token && (catalog.has_other_token || !catalog.has_files))
 	{
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text), "--restore-source has %s",
@@ -450,27 +429,20 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 
 /* Sets reply->end, as described for recover_archived_end(). */
 static bool
-recover_compare(const Catalog *catalog, ArchiveReply *reply)
+recover_compare(Catalog *catalog, ArchiveReply *reply)
 {
-	bool good = true, is_reached = false, is_own_read = true;
-	LogPosition own = {0};
+	CatalogHistory *own = catalog_find(catalog, reply->history_id);
+	CatalogHistory *successor = own == NULL ? NULL : lineage_replacer(catalog, own, BY_OWN_TOKEN);
+	ArchivedFiles listed = {.prefers_newest = true};
+	bool good = true;
 
-	for (uint32_t i = 0; i < catalog->history_count && reply->history_id != 0 && good; i++)
-	{
-		const char *name = catalog->histories[i].name;
-		bool is_own = catalog->histories[i].id == reply->history_id, has_backup;
-		ArchivedFiles listed = {.prefers_newest = true};
-
-		is_reached |= is_own;
-		good = !is_reached || archived_list(catalog->storage, name, &listed);
-		has_backup = listed.count > listed.part_count;
-		if (is_own && has_backup)
-			is_own_read = archive_find_end(catalog->storage, name, &listed, &own);
-		if (has_backup || (is_own && listed.is_chosen))
-			reply->end = is_own ? own : (LogPosition){UINT64_MAX, UINT64_MAX};
-		free(listed.files);
-	}
-	return good && is_own_read;
+	if (lineage_stand_in(catalog, successor) != NULL)
+		reply->end = (LogPosition){UINT64_MAX, UINT64_MAX};
+	else if ((own = lineage_stand_in(catalog, own)) != NULL && own->id == reply->history_id)
+		good = archived_list(catalog->storage, own->name, &listed) &&
+			   archive_find_end(catalog->storage, own->name, &listed, &reply->end);
+	free(listed.files);
+	return good && !catalog->is_incomplete;
 }
 
 /* Leaves the reply alone if --archive-dir has no backup or WAL part. */
@@ -528,9 +500,9 @@ recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 	}
 	/* A survivor is not compared with the source, and files of another token may be this cluster's. */
 	else if (*config.restore_source != '\0' && reply->history_id == 0 &&
-			 catalog.history_count == 0 && !catalog.has_other_token && !catalog.has_files)
+			 catalog.history_count == 0 && !catalog.has_files)
 	{
-		if (catalog_heartbeat(&catalog, 0).stored_ns == 0 || recover_await_owner(recovery, reply))
+		if (catalog_heartbeat_period_s(&catalog) == 0 || recover_await_owner(recovery, reply))
 			recover_from_source(recovery, request, reply);
 	}
 	else

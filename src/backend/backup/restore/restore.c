@@ -758,6 +758,22 @@ restore_fill(Restore *restore, Shm *shm)
 	return status;
 }
 
+static Status
+restore_save_lineage(const RestorePlan *plan, FileOps *fs)
+{
+	Lineage lineage =
+		plan->archive != NULL ? archive_lineage(plan->archive) : (Lineage){.count = 0};
+	Replaced source = {.history_id = backup_meta_number(plan->file, SCHEMA_META_HISTORY, 0),
+					   .up_to = {backup_meta_number(plan->file, SCHEMA_META_TERM, 0),
+								 backup_meta_number(plan->file, SCHEMA_META_INDEX, 0)}};
+
+	/* In a file that etcd has used since, the position is etcd's. */
+	if (lineage.count == 0 && source.history_id != 0 && plan->log_path == NULL &&
+		backup_meta_number(plan->file, SCHEMA_META_HISTORY_INDEX, 0) == source.up_to.index)
+		lineage_add(&lineage, source);
+	return lineage.count == 0 || lineage_file_save(fs, lineage) ? RUSD_OK : RUSD_IO;
+}
+
 Status
 restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t message_size)
 {
@@ -785,6 +801,8 @@ restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t messa
 		status = write_checkpoint(&restore, shm, fs);
 	if (status == RUSD_OK)
 		status = repeat_control(fs);
+	if (status == RUSD_OK)
+		status = restore_save_lineage(plan, fs);
 	return restore_finish(&restore, status);
 }
 

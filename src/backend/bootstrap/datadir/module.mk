@@ -5,3 +5,4 @@ SERVER_OBJS += src/backend/bootstrap/datadir/staging.o
 SERVER_OBJS += src/backend/bootstrap/datadir/waldir.o
 SERVER_OBJS += src/backend/bootstrap/datadir/versionrepair.o
 SERVER_OBJS += src/backend/bootstrap/datadir/snapdb.o
+SERVER_OBJS += src/backend/bootstrap/datadir/lineagefile.o

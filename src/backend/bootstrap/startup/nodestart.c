@@ -17,6 +17,7 @@
 #include "base/port/fault.h"
 #include "base/utils/advice.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/lineagefile.h"
 #include "bootstrap/startup/startup.h"
 #include "replication/history/fence.h"
 #include "replication/membership/decide.h"
@@ -697,7 +698,13 @@ node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed,
 		*removed = force.others;
 		/* A tagged term proves LEVEL_HISTORY.  The incarnation is random, and not 0. */
 		if (term_is_tagged(found->last_term) && !FAULT(force_keeps_id))
+		{
 			add_fork(&force, shm->incarnation);
+			(void) lineage_file_save(
+				fs,
+				lineage_forced(lineage_file_load(fs), shm->incarnation,
+							   (LogPosition){term_untagged(found->last_term), found->last_index}));
+		}
 		status = wal_extend(fs, found, &hard_state, force.entries, force.count);
 		if (status != RUSD_OK)
 			snprintf(message, message_size, "could not append entries to the WAL");

@@ -440,7 +440,15 @@ list_positions(const ListBuilder *lists)
 {
 	const RootState *root = &lists->snapshot->root;
 	Status status = add_number(lists, SCHEMA_META, SCHEMA_META_INDEX, root->applied_index);
+	RootHistory history;
 
+	if (status == RUSD_OK && shm_history_read(lists->snapshot->access->shm, &history) &&
+		history.id != 0)
+	{
+		status = add_number(lists, SCHEMA_META, SCHEMA_META_HISTORY, history.id);
+		if (status == RUSD_OK)
+			status = add_number(lists, SCHEMA_META, SCHEMA_META_HISTORY_INDEX, root->applied_index);
+	}
 	if (status == RUSD_OK)
 		status =
 			add_number(lists, SCHEMA_META, SCHEMA_META_TERM, term_untagged(root->applied_term));

@@ -356,8 +356,12 @@ append_archive_point(Consensus *c, uint64_t wall_ms)
 	EntryPoint entry = {.wall_ms = wall_ms,
 						.index = c->append.root.applied_index,
 						.revision = c->append.root.revision};
+	uint32_t requests =
+		atomic_load_explicit(&c->shm->positions->archive_requests, memory_order_relaxed);
 
-	levels->part_has_entries |= is_written;
+	/* [archive-12] */
+	levels->part_has_entries |= is_written || requests != levels->archive_requests;
+	levels->archive_requests = requests;
 	entry.ends_part =
 		levels->part_has_entries && (c->now_ns - levels->part_ns >= c->options.archive_timeout_ns ||
 									 end - levels->part_position >= PART_BYTES);

@@ -1131,7 +1131,8 @@ typedef struct Levels
 	uint64_t point_ns;
 	uint64_t part_ns;
 	uint64_t part_position;
-	bool part_has_entries; /* something was written after the last part had ended */
+	uint32_t archive_requests; /* as last seen in the shared positions */
+	bool part_has_entries;     /* something was written after the last part had ended */
 } Levels;
 
 typedef struct Promotion

@@ -413,6 +413,7 @@ core_is_held(Consensus *c)
 	if (c->hold_end_ns == 0)
 		c->hold_end_ns = c->now_ns + ARCHIVE_HOLD_NS;
 	return hold == ARCHIVE_HOLD_SUPERSEDED ||
+		   (hold == ARCHIVE_HOLD_COMPARING && c->now_ns < c->hold_end_ns + ARCHIVE_COMPARE_NS) ||
 		   (hold == ARCHIVE_HOLD_CHECKING && c->now_ns < c->hold_end_ns);
 }
 

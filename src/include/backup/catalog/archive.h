@@ -50,7 +50,7 @@ typedef struct BackupFile
 struct Archive
 {
 	/* The caller zeroes the struct, sets these fields, and does not move it afterwards. */
-	const Catalog *catalog;
+	Catalog *catalog;
 	const char *scratch; /* a private directory for a batch of parts; NULL: get them one by one */
 	RestoreTarget target;
 	ArchivePurpose purpose;
@@ -69,6 +69,7 @@ struct Archive
 	uint64_t fork_index;              /* parts before the backup contradict each other here, or 0 */
 	int64_t highest_revision;         /* in this history and the later ones */
 	bool is_older_history;            /* a later one has files, but begins after the target */
+	Lineage lineage;                  /* see archive_lineage() */
 
 	/* Set by the replay. */
 	uint64_t reached_index;
@@ -88,13 +89,13 @@ archive_has_target(const Archive *archive)
 
 /* Call archive_close() even after a failure. */
 extern Status archive_open(Archive *archive);
+/* After the replay, returns what the restored cluster replaces. */
+extern Lineage archive_lineage(const Archive *archive);
 /* Only lists a history: the last one with this ID, or else the newest. */
 extern Status archive_open_history(Archive *archive, uint64_t history_id);
 /* After a replay has met an unreadable part, warns and moves to a later backup if there is one. */
 extern bool archive_skip_unreadable(Archive *archive);
 extern void archive_close(Archive *archive);
-/* Reads the election term of a file's last entry, without verifying the whole file.  0: unreadable. */
-extern uint64_t archive_peek_term(Archive *archive, const ArchivedFile *file);
 /*
  * Finds the last entry in a listing with `prefers_newest`, and its election term.  After a failure,
  * storage->message says why, and the term is a lower bound.
@@ -116,6 +117,9 @@ extern Status archive_replay(Archive *archive, ArchiveApply *apply, void *arg);
 
 /* ---- backupfile.c ---- */
 
+/* Reads the election term of a file's last entry, without verifying the whole file.  0: unreadable. */
+extern uint64_t archive_peek_term(Archive *archive, const ArchivedFile *file);
+extern uint64_t backup_meta_number(BoltFile *file, const char *name, uint64_t absent);
 /* Verifies the digest, and opens archive->backup in place of the previous one. */
 extern Status archive_open_backup(Archive *archive, const ArchivedFile *file);
 

@@ -10,15 +10,34 @@
 #define CATALOG_CATALOG_H
 
 #include "backup/catalog/contents.h"
+#include "bootstrap/datadir/lineagefile.h"
 
 #define CATALOG_NAME_BYTES 112
 
 typedef struct CatalogHistory
 {
 	uint32_t sequence;
+	uint64_t token;
 	uint64_t id;
 	char name[CATALOG_NAME_BYTES];
+	bool has_record;
+	bool is_current; /* see lineage_mark_current() */
+
+	/* Set by catalog_measure(). */
+	bool is_measured;
+	bool has_files, has_backup, is_chosen;
+	LogPosition end; /* the term is 0 until it is needed */
+	ArchivedFile last_file;
+	uint64_t stored_ns;
 } CatalogHistory;
+
+/* One entry of a directory's record. */
+typedef struct CatalogRecord
+{
+	uint64_t sequence;
+	uint64_t id;
+	Replaced replaced;
+} CatalogRecord;
 
 typedef struct CatalogMarker
 {
@@ -31,30 +50,34 @@ typedef struct Catalog
 	Storage *storage;
 	uint64_t read_ns;          /* when the listing began, by the monotonic clock */
 	uint64_t token;            /* a digest of --initial-cluster-token; 0: none is known */
-	CatalogHistory *histories; /* with that token, oldest first */
+	CatalogHistory *histories; /* of all tokens, oldest first */
 	uint32_t history_count;
+	CatalogRecord *records;
+	uint32_t record_count;
 	CatalogMarker *markers;
 	uint32_t marker_count;
-	uint32_t last_sequence; /* of all tokens */
-	bool has_other_token;
-	bool has_files; /* the path itself has parts or backups, like the directory of a history */
+	uint32_t last_sequence;
+	bool has_own_token, has_other_token;
+	bool is_incomplete; /* a directory could not be listed */
+	bool has_files;     /* the path itself has parts or backups, like the directory of a history */
 } Catalog;
 
 /* With a NULL token, it takes that of any history.  Call catalog_free() even after a failure. */
 extern bool catalog_read(Catalog *catalog, Storage *storage, const char *token);
 extern bool catalog_read_by_digest(Catalog *catalog, Storage *storage, uint64_t token);
 extern void catalog_free(Catalog *catalog);
-extern bool catalog_parse_history(const char *name, CatalogHistory *history, uint64_t *token);
-/* Finds the directory of a history, or returns false and chooses one that follows all others. */
-extern bool catalog_find(const Catalog *catalog, uint64_t id, CatalogHistory *history);
-extern CatalogHistory catalog_next_history(const Catalog *catalog, uint64_t id);
+extern uint64_t catalog_token_digest(const char *token);
+extern bool catalog_parse_history(const char *name, CatalogHistory *history);
+extern CatalogHistory catalog_name_history(uint32_t sequence, uint64_t token, uint64_t id);
+/* Returns the last directory of a history, whatever its token, or NULL. */
+extern CatalogHistory *catalog_find(const Catalog *catalog, uint64_t id);
+/* Lists a directory, once.  Returns `history`. */
+extern CatalogHistory *catalog_measure(Catalog *catalog, CatalogHistory *history);
+/* Adds an entry to a directory's record, unless that has it. */
+extern bool catalog_put_record(Catalog *catalog, const CatalogHistory *history, Replaced replaced);
 
-/*
- * "rusdctl snapshot choose" makes a history the newest by creating another directory for it, with
- * this empty file.  Until that has a backup, the history's previous directory stands in for it.
- */
+/* An empty file in a directory that "rusdctl snapshot choose" has created. */
 #define ARCHIVE_CHOSEN "chosen"
-extern bool catalog_choose(Storage *storage, const char *name, CatalogHistory *created);
 
 /* Markers are empty files.  `detail` is "" except for MARKER_TARGET. */
 #define MARKER_BEGUN "begun"
@@ -76,7 +99,7 @@ typedef struct CatalogRestores
 	int64_t revision;     /* the highest at which a restored cluster has begun, or 0 */
 	bool is_target_used;  /* the history may descend from a restore to the target */
 	bool has_later_start; /* a cluster was restored after the history began */
-	uint64_t later_ns;    /* when it was last, by the clock of the storage */
+	uint64_t stored_ns;   /* of the newest marker */
 } CatalogRestores;
 
 extern CatalogRestores catalog_restores(const Catalog *catalog, uint32_t sequence,
@@ -87,18 +110,12 @@ extern bool catalog_put_restore(const Catalog *catalog, int64_t revision, const 
 
 /* A running owner stores a part or a heartbeat at least once in this period. */
 extern uint32_t catalog_heartbeat_s(uint64_t archive_timeout_ns);
-extern bool catalog_put_heartbeat(Storage *storage, const char *token, uint32_t sequence,
+extern bool catalog_put_heartbeat(Storage *storage, const CatalogHistory *history,
 								  uint32_t period_s);
-
-typedef struct CatalogHeartbeat
-{
-	uint64_t stored_ns; /* 0: there is none */
-	uint32_t period_s;
-	uint64_t pulse; /* changes with each heartbeat */
-} CatalogHeartbeat;
-
-/* Returns the last heartbeat of a history, or of any history if `sequence` is 0. */
-extern CatalogHeartbeat catalog_heartbeat(const Catalog *catalog, uint32_t sequence);
+/* Returns the period of the token's last heartbeat, or 0 if there is none. */
+extern uint32_t catalog_heartbeat_period_s(const Catalog *catalog);
+/* Changes with the directories, the records, and the token's heartbeats for other directories. */
+extern uint64_t catalog_pulse(const Catalog *catalog, uint32_t own_sequence);
 
 typedef enum OwnerState
 {
@@ -110,15 +127,15 @@ typedef enum OwnerState
 /* Starts zeroed.  Zero since_ns when the storage fails, since the owner may not reach it either. */
 typedef struct OwnerWatch
 {
-	uint32_t own_sequence; /* the heartbeats of this history do not count; 0: none */
 	OwnerState state;
 	uint32_t changes;
 	uint64_t pulse;
-	uint64_t since_ns; /* when the pulse last changed, by the monotonic clock */
-	uint64_t due_ns;   /* when an unchanged one will mean OWNER_STOPPED */
+	uint64_t restored_ns; /* of the newest restore marker */
+	uint64_t since_ns;    /* when the pulse last changed, by the monotonic clock */
+	uint64_t due_ns;      /* when an unchanged one will mean OWNER_STOPPED */
 } OwnerWatch;
 
-/* Call it with each new catalogue.  It lists the newest history. */
-extern bool catalog_watch_owner(const Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch);
+/* Call it with each new catalogue.  It lists the token's directories. */
+extern bool catalog_watch_owner(Catalog *catalog, uint32_t own_period_s, OwnerWatch *watch);
 
 #endif /* CATALOG_CATALOG_H */

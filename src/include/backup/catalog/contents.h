@@ -37,6 +37,7 @@ typedef struct ArchivedFiles
 
 	/* These cover the whole directory. */
 	uint64_t last_index;
+	ArchivedFile last_file;        /* which has it; a part if possible */
 	uint64_t wal_end;              /* the last index in any part */
 	bool is_chosen;                /* it has ARCHIVE_CHOSEN */
 	uint64_t stored_ns;            /* of the file that was stored last */

@@ -13,7 +13,7 @@
 extern void recover_handle(const ArchiveRequest *request, ArchiveReply *reply);
 /*
  * Finds the last archived entry of a history that has a backup, the highest possible position if a
- * later history has one, or else 0.  Warns and returns false if the archive cannot be read in time;
+ * replacement has one, or else 0.  Warns and returns false if the archive cannot be read in time;
  * *end is then a lower bound.
  */
 extern bool recover_archived_end(uint64_t history_id, LogPosition *end);

@@ -17,11 +17,13 @@
 typedef enum ArchiveHold
 {
 	ARCHIVE_HOLD_NONE,
-	ARCHIVE_HOLD_CHECKING, /* raft waits for ARCHIVE_HOLD_NS at most */
+	ARCHIVE_HOLD_CHECKING,  /* raft waits for ARCHIVE_HOLD_NS at most */
+	ARCHIVE_HOLD_COMPARING, /* with a descendant: for ARCHIVE_COMPARE_NS more */
 	ARCHIVE_HOLD_SUPERSEDED
 } ArchiveHold;
 
 #define ARCHIVE_HOLD_NS UINT64_C(8000000000)
+#define ARCHIVE_COMPARE_NS UINT64_C(52000000000)
 
 typedef struct ShmPositions
 {
@@ -70,6 +72,8 @@ typedef struct ShmPositions
 	 */
 	cache_aligned _Atomic uint64_t archive_needed;
 	_Atomic uint32_t archive_hold; /* ArchiveHold; likewise */
+	_Atomic uint32_t
+		archive_requests; /* each change asks the leader for a further part; likewise */
 	/* The next three fields are written by the walwriter. */
 	cache_aligned _Atomic uint64_t written;
 	_Atomic uint64_t flushed;

@@ -1,0 +1,241 @@
+/*
+ * lineage.c
+ *	  A directory is current unless another one replaces it up to its archived end.
+ *
+ * A record applies only to earlier directories, so there is no cycle, and some directory is always
+ * current.  A parent that goes on archiving becomes current again, without any message or clock.
+ *
+ * src/backend/backup/catalog/lineage.c
+ */
+#include "rusd.h"
+
+#include "archive_int.h"
+#include "backup/catalog/lineage.h"
+#include "base/port/fault.h"
+#include "storage_int.h"
+
+/* A directory that is missing from the archive has the sequence 0. */
+static bool
+entry_names(const Replaced *entry, const CatalogHistory *history)
+{
+	return entry->history_id == history->id &&
+		   (entry->sequence == 0 || history->sequence == 0 || entry->sequence == history->sequence);
+}
+
+/* Iterates over the entries of `later`, or only over those that name `earlier`. */
+static const Replaced *
+next_entry(const Catalog *catalog, const CatalogHistory *later, const CatalogHistory *earlier,
+		   uint32_t *at)
+{
+	while (*at < catalog->record_count)
+	{
+		const CatalogRecord *record = &catalog->records[(*at)++];
+
+		if (record->sequence == later->sequence && record->id == later->id &&
+			(earlier == NULL || entry_names(&record->replaced, earlier)))
+			return &record->replaced;
+	}
+	return NULL;
+}
+
+/* Earlier versions store no record, and their directories keep the order of their numbers. */
+static bool
+follows_by_number(const CatalogHistory *later, const CatalogHistory *earlier)
+{
+	return ((!later->has_record && !earlier->has_record) || FAULT(archive_newest_wins)) &&
+		   later->token == earlier->token && later->sequence > earlier->sequence;
+}
+
+bool
+lineage_follows(const Catalog *catalog, const CatalogHistory *later, const CatalogHistory *earlier)
+{
+	if (later->id == earlier->id)
+		return strcmp(later->name, earlier->name) > 0;
+	return follows_by_number(later, earlier) ||
+		   (later->sequence > earlier->sequence &&
+			next_entry(catalog, later, earlier, &(uint32_t){0}) != NULL);
+}
+
+CatalogHistory *
+lineage_parent(const Catalog *catalog, const CatalogHistory *history)
+{
+	CatalogHistory *parent = NULL;
+
+	/* A chosen directory follows its rivals too, but does not descend from them. */
+	for (CatalogHistory *other = catalog->histories; other < history; other++)
+		if (other->id == history->id ||
+			((parent == NULL || parent->id != history->id) && !history->is_chosen &&
+			 lineage_follows(catalog, history, other)))
+			parent = other;
+	return parent;
+}
+
+CatalogHistory *
+lineage_stand_in(Catalog *catalog, CatalogHistory *history)
+{
+	while (history != NULL && !catalog_measure(catalog, history)->has_backup)
+		history =
+			history->is_chosen || !history->has_files ? lineage_parent(catalog, history) : NULL;
+	return history;
+}
+
+/* ---- the definition ---- */
+
+/* An unreadable end counts as not covered. */
+static bool
+entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
+{
+	CatalogHistory *earlier;
+
+	if (entry->sequence != 0 || FAULT(archive_position_ignored))
+		return catalog_measure(catalog, history)->end.index <= entry->up_to.index ||
+			   FAULT(archive_position_ignored);
+	for (; history != NULL;
+		 history = earlier != NULL && earlier->id == history->id ? earlier : NULL)
+	{
+		if (catalog_measure(catalog, history)->end.index > entry->up_to.index)
+			return false;
+		if (history->end.term == 0 && history->end.index != 0)
+			history->end.term =
+				archive_peek_term_in(catalog->storage, history->name, &history->last_file);
+		if (history->end.index != 0 &&
+			(history->end.term == 0 || logpos_lacks(entry->up_to, history->end)))
+			return false;
+		/* Until it has a backup, it stands for the previous directory of its history. */
+		earlier = history->has_backup ? NULL : lineage_parent(catalog, history);
+	}
+	return true;
+}
+
+static bool
+lineage_replaces(Catalog *catalog, CatalogHistory *later, CatalogHistory *earlier)
+{
+	const Replaced *entry;
+
+	if (!lineage_follows(catalog, later, earlier))
+		return false;
+	if (follows_by_number(later, earlier))
+		return true;
+	for (uint32_t at = 0; (entry = next_entry(catalog, later, earlier, &at)) != NULL;)
+		if (entry_covers(catalog, entry, earlier))
+			return true;
+	/* Members use the previous directory of their history until they notice the next. */
+	return later->id == earlier->id &&
+		   catalog_measure(catalog, later)->end.index >=
+			   catalog_measure(catalog, earlier)->end.index + (later->token != earlier->token);
+}
+
+static bool
+has_content(Catalog *catalog, CatalogHistory *history)
+{
+	return history->has_files || catalog_measure(catalog, history)->has_files || history->is_chosen;
+}
+
+CatalogHistory *
+lineage_replacer(Catalog *catalog, CatalogHistory *history, unsigned kinds)
+{
+	for (uint32_t i = catalog->history_count; i > 0; i--)
+	{
+		CatalogHistory *later = &catalog->histories[i - 1];
+
+		if ((kinds & (later->token == catalog->token ? BY_OWN_TOKEN : BY_OTHER_TOKEN)) != 0 &&
+			lineage_replaces(catalog, later, history) &&
+			((kinds & BY_EMPTY) != 0 || has_content(catalog, later)))
+			return later;
+	}
+	return NULL;
+}
+
+/* One that only another token has replaced stays marked, so that no stranger takes its place. */
+uint32_t
+lineage_mark_current(Catalog *catalog)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+	{
+		CatalogHistory *history = &catalog->histories[i], *source;
+
+		history->is_current = history->token == catalog->token &&
+							  lineage_replacer(catalog, history, BY_OWN_TOKEN) == NULL &&
+							  has_content(catalog, history);
+		count += history->is_current;
+		/* A directory is no rival of the one that it stands in for. */
+		if (history->is_current && count > 1 &&
+			(source = lineage_stand_in(catalog, history)) != NULL && source != history &&
+			source->id == history->id && source->is_current)
+		{
+			source->is_current = false;
+			count--;
+		}
+	}
+	return count;
+}
+
+int64_t
+lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
+{
+	CatalogHistory *child = lineage_replacer(catalog, parent, BY_OWN_TOKEN | BY_EMPTY);
+	const Replaced *entry;
+
+	for (uint32_t at = 0;
+		 child != NULL && (entry = next_entry(catalog, child, parent, &at)) != NULL;)
+		if (entry_covers(catalog, entry, parent))
+			return entry->revision;
+	return 0;
+}
+
+/* ---- writing records ---- */
+
+bool
+lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineage)
+{
+	const Replaced *entry;
+
+	/* Inherited entries outlast the removal of the directories in between. */
+	for (uint32_t i = catalog->history_count; i > 0; i--)
+	{
+		const CatalogHistory *other = &catalog->histories[i - 1];
+		bool inherits = other->id == own->id;
+
+		for (uint32_t n = 0; n < lineage->count && other->sequence < own->sequence; n++)
+			inherits |= entry_names(&lineage->entries[n], other);
+		for (uint32_t at = 0; inherits && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
+			if (entry->history_id != 0 || lineage->count == 0)
+				lineage_add(lineage, *entry);
+	}
+	for (uint32_t n = 0; n < lineage->count; n++)
+		if (!catalog_put_record(catalog, own, lineage->entries[n]))
+			return false;
+	return true;
+}
+
+bool
+lineage_choose(Storage *storage, const char *name, CatalogHistory *created)
+{
+	CatalogHistory named;
+	Catalog catalog;
+	bool good;
+
+	Check(catalog_parse_history(name, &named));
+	good = catalog_read_by_digest(&catalog, storage, named.token);
+	*created = catalog_name_history(catalog.last_sequence + 1, named.token, named.id);
+	/* A member names its present token, and the directory that it would create if its own is gone. */
+	if (good && ((!catalog.has_own_token && catalog_marker_ns(&catalog, MARKER_BEGUN, "") == 0) ||
+				 (catalog_find(&catalog, named.id) == NULL &&
+				  (!catalog.has_own_token || created->sequence != named.sequence))))
+		good = storage_fail(storage, "it has no history %s", named.name);
+	for (uint32_t i = 0; i < catalog.history_count && good; i++)
+	{
+		CatalogHistory *other = &catalog.histories[i];
+		Replaced entry = {.sequence = other->sequence, .history_id = other->id};
+
+		if (other->token != named.token && other->id != named.id)
+			continue;
+		entry.up_to.index = catalog_measure(&catalog, other)->end.index;
+		good = !catalog.is_incomplete && catalog_put_record(&catalog, created, entry);
+	}
+	catalog_free(&catalog);
+	/* A record counts once its directory exists, so an interrupted choice changes nothing. */
+	return good && storage_touch(storage, created->name, ARCHIVE_CHOSEN);
+}

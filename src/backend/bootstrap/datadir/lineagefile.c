@@ -1,0 +1,101 @@
+/*
+ * lineagefile.c
+ *	  Reads and writes archive/lineage.
+ *
+ * src/backend/bootstrap/datadir/lineagefile.c
+ */
+#include "rusd.h"
+
+#include <fcntl.h>
+
+#include "base/port/crc32c.h"
+#include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/lineagefile.h"
+
+#define LINEAGE_PATH ARCHIVE_FOLDER "/" LINEAGE_NAME
+
+/* An entry without a sequence counts as the newest. */
+static uint64_t
+lineage_rank(const Replaced *entry)
+{
+	return entry->history_id == 0 ? 0 : entry->sequence != 0 ? entry->sequence : UINT64_MAX;
+}
+
+void
+lineage_add(Lineage *lineage, Replaced entry)
+{
+	Replaced *oldest = &entry;
+
+	for (uint32_t i = 0; i < lineage->count; i++)
+	{
+		if (memcmp(&lineage->entries[i], &entry, sizeof(entry)) == 0)
+			return;
+		if (lineage_rank(&lineage->entries[i]) < lineage_rank(oldest))
+			oldest = &lineage->entries[i];
+	}
+	*(lineage->count < LINEAGE_MAX ? &lineage->entries[lineage->count++] : oldest) = entry;
+}
+
+Lineage
+lineage_forced(Lineage former, uint64_t id, LogPosition after)
+{
+	/* Keeps a place for the new entry. */
+	if (former.count == LINEAGE_MAX)
+		memmove(former.entries, former.entries + 1, --former.count * sizeof(Replaced));
+	former.forced_id = id;
+	former.forced_after = after;
+	return former;
+}
+
+static uint32_t
+lineage_checksum(Lineage lineage)
+{
+	lineage.crc = 0;
+	return crc32c(0, &lineage, sizeof(lineage));
+}
+
+Lineage
+lineage_file_load(FileOps *fs)
+{
+	Lineage lineage = {.count = 0};
+	int file = fs->open(fs, LINEAGE_PATH, O_RDONLY);
+	ssize_t got = file < 0 ? file : fs->pread(fs, file, &lineage, sizeof(lineage), 0);
+
+	if (file >= 0)
+		fs->close(fs, file);
+	if (got == sizeof(lineage) && lineage.crc == lineage_checksum(lineage) &&
+		lineage.count <= LINEAGE_MAX)
+		return lineage;
+	if (got != -ENOENT)
+		log_warn("could not read what this history replaces: relying on the archive's record",
+				 LOG_TEXT("file", LINEAGE_PATH), LOG_ERRNO(got < 0 ? (int) got : EBADMSG));
+	return (Lineage){.count = 0};
+}
+
+bool
+lineage_file_save(FileOps *fs, Lineage lineage)
+{
+	int result = fs->mkdir(fs, ARCHIVE_FOLDER);
+	int file = result < 0 && result != -EEXIST
+				   ? result
+				   : fs->open(fs, LINEAGE_PATH ".new", O_RDWR | O_CREAT | O_TRUNC);
+
+	lineage.crc = lineage_checksum(lineage);
+	result = file < 0 ? file : (int) fs->pwrite(fs, file, &lineage, sizeof(lineage), 0);
+	if (result >= 0)
+		result = fs->sync(fs, file);
+	if (result >= 0)
+		result = fs->rename(fs, LINEAGE_PATH ".new", LINEAGE_PATH);
+	if (result >= 0)
+		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
+	if (result >= 0)
+		result = fs->sync_dir(fs, ".");
+	if (file >= 0)
+		fs->close(fs, file);
+	if (result < 0)
+		log_warn("could not save what this history replaces: an archive may need rusdctl snapshot "
+				 "choose",
+				 LOG_TEXT("file", LINEAGE_PATH), LOG_ERRNO(result));
+	return result >= 0;
+}

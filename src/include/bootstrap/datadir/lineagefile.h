@@ -1,0 +1,50 @@
+/*
+ * lineagefile.h
+ *	  A member's record of the archived histories that its own replaces.
+ *
+ * src/include/bootstrap/datadir/lineagefile.h
+ */
+#ifndef DATADIR_LINEAGEFILE_H
+#define DATADIR_LINEAGEFILE_H
+
+#include "base/format/logposition.h"
+#include "base/port/fs.h"
+
+/* It is in archive/, which every version sets aside or removes together with the data. */
+#define LINEAGE_NAME "lineage"
+#define LINEAGE_MAX 16
+
+/*
+ * A restore from the archive and a choice know the directory, whose committed entries are ordered
+ * by their indexes, so the term is 0.  Forcing and a snapshot file know only the history, so the
+ * sequence is 0.  An entry that is all zeros replaces nothing.
+ */
+typedef struct Replaced
+{
+	uint64_t sequence;
+	uint64_t history_id;
+	LogPosition up_to; /* with an election term */
+	int64_t revision;  /* at which a recovery target has ended the restore, or 0 */
+} Replaced;
+
+typedef struct Lineage
+{
+	uint32_t crc; /* of the rest; only in the file */
+	uint32_t count;
+	/* Forcing precedes the replay that shows the former history, so the archiver adds that entry. */
+	uint64_t forced_id;
+	LogPosition forced_after;
+	Replaced entries[LINEAGE_MAX];
+} Lineage;
+
+StaticAssert(sizeof(Lineage) == 672, "disk format");
+
+/* Skips a duplicate.  A full record forgets its oldest directory. */
+extern void lineage_add(Lineage *lineage, Replaced entry);
+/* Returns the record of the history `id`, which forcing begins after that position. */
+extern Lineage lineage_forced(Lineage former, uint64_t id, LogPosition after);
+/* Both warn of failures.  Without its record, a history replaces nothing, which is safe. */
+extern Lineage lineage_file_load(FileOps *fs);
+extern bool lineage_file_save(FileOps *fs, Lineage lineage);
+
+#endif /* DATADIR_LINEAGEFILE_H */

@@ -210,6 +210,7 @@ typedef struct Chain
 	uint64_t awaited_index; /* that this member must reach to compare them, or 0 */
 	uint64_t ahead_ns;      /* since when they are ahead of the leader, or 0 */
 
+	uint64_t last_index; /* the highest that this member has seen or stored there */
 	bool has_backup;
 	bool has_gap;        /* a restore would miss entries that have left this member's queue */
 	ArchivedFile base;   /* the newest backup if it is usable, or else zeroed */

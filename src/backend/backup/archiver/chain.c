@@ -107,7 +107,7 @@ chain_read_header(Storage *storage, const char *directory, const ArchivedFile *p
 	heads_want(&heads, *part);
 	good = heads_read(&heads, storage, directory);
 	(void) heads_find(&heads, part, header);
-	return good;
+	return good && heads.length > 0;
 }
 
 /* ---- whose entries ---- */
@@ -338,6 +338,7 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 		result = chain_compare_end(place, Max(last_part, base.last_index));
 	if (result != SEND_DONE)
 		return result;
+	chain->last_index = Max(chain->last_index, Max(last_part, base.last_index));
 	chain->has_backup = base.last_index != 0;
 	if (!heads_have_backup(&heads) || (base.last_index == chain->unproven.last_index &&
 									   base.stored_ns == chain->unproven.stored_ns))
@@ -347,16 +348,18 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 	return SEND_DONE;
 }
 
-static bool
-heads_have_all(const Heads *heads, const PartHeader *parts, uint32_t count)
+static uint32_t
+heads_count_prefix(const Heads *heads, const PartHeader *parts, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++)
-		if (memmem(heads->bytes, heads->length, &parts[i], sizeof(*parts)) == NULL)
-			return false;
-	return true;
+	uint32_t found = 0;
+
+	while (found < count &&
+		   memmem(heads->bytes, heads->length, &parts[found], sizeof(*parts)) != NULL)
+		found++;
+	return found;
 }
 
-bool
+uint32_t
 chain_read_back(Destination *place, const PartHeader *parts, uint32_t count)
 {
 	ArchiveView *view = place->view;
@@ -369,11 +372,12 @@ chain_read_back(Destination *place, const PartHeader *parts, uint32_t count)
 		heads_want(&heads, chain_file_of(&parts[i]));
 	/* What is missing because of a failure leads to a listing, which reports that. */
 	(void) heads_read(&heads, &place->storage, view->history.name);
-	if (heads_have_backup(&heads) && heads_have_all(&heads, chain->recent, chain->recent_count))
+	if (heads_have_backup(&heads) &&
+		heads_count_prefix(&heads, chain->recent, chain->recent_count) == chain->recent_count)
 		chain_forget_recent(chain);
 	else
 		view->checks_unlisted = 0;
-	return heads_have_all(&heads, parts, count);
+	return heads_count_prefix(&heads, parts, count);
 }
 
 void
@@ -382,6 +386,7 @@ chain_extend(Chain *chain, const PartHeader *part, bool is_read_back)
 	if (chain->recent_count == BATCH_PARTS_MAX || (is_read_back && chain->recent_count == 1))
 		chain->recent_count--;
 	chain->recent[chain->recent_count++] = *part;
+	chain->last_index = Max(chain->last_index, part->last_index);
 	chain->unread_parts = 0;
 	chain->replay_bytes += part->last_index > chain->base.last_index ? part->records_bytes : 0;
 	if (chain->reach == 0 || part->first_index > chain->reach + 1)

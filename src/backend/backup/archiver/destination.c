@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/port/clock.h"
+#include "base/port/fault.h"
 #include "destination_int.h"
 
 /* On average, a check lists this many objects: one request on S3.  Every 60th lists in any case. */
@@ -193,16 +194,47 @@ destination_settle_part(Destination *place, const ArchivedFile *part, const Part
 	return SEND_DONE;
 }
 
+static PutResult
+destination_put_parts(Destination *place, const ArchivedFile *parts, uint32_t count)
+{
+	char names[BATCH_PARTS_MAX * PART_NAME_BYTES + 1] = "", *end = names;
+
+	for (uint32_t i = 0; i < count; i++)
+	{
+		end += strlen(archived_name(&parts[i], end));
+		*end++ = '\n';
+	}
+	return storage_put(&place->storage, place->view->history.name, names,
+					   place->settings->staging.path, false);
+}
+
+/*
+ * Returns how many of the first parts are there already.  The put compares their sizes and checksums,
+ * but a crypt remote has no checksums, so the headers are read too.
+ */
+static uint32_t
+destination_verify_parts(Destination *place, const ArchivedFile *parts, const PartHeader *own,
+						 uint32_t count, uint32_t compared)
+{
+	uint32_t found = chain_read_back(place, own, count);
+
+	if (found > compared && destination_put_parts(place, parts, found) == PUT_FAILED)
+		found = compared;
+	for (uint32_t i = 0; i < found; i++)
+		chain_extend(&place->view->chain, &own[i], true);
+	place->view->was_read_back = true;
+	return found;
+}
+
+/* [archive-17]  rclone would store several parts in any order, so each new one takes its own run. */
 static SendResult
 destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t count)
 {
 	ArchiveView *view = place->view;
 	Storage staging = place->settings->staging;
-	char names[BATCH_PARTS_MAX * PART_NAME_BYTES + 1] = "", *end = names;
 	PartHeader own[BATCH_PARTS_MAX];
 	SendResult result = destination_is_flat(place) ? destination_examine(place) : SEND_DONE;
-	bool is_known, is_read_back;
-	PutResult put;
+	uint32_t done;
 
 	Assert(0 < count && count <= BATCH_PARTS_MAX);
 	if (result != SEND_DONE)
@@ -211,25 +243,25 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 	if (chain_has_forked(place))
 		return owner_refuse(place, OTHER_HISTORY);
 	for (uint32_t i = 0; i < count; i++)
-	{
 		if (!chain_read_header(&staging, "", &parts[i], &own[i]) || own[i].magic == 0)
 			return destination_fail(place, "a staged part is corrupt or unreadable");
-		end += strlen(archived_name(&parts[i], end));
-		*end++ = '\n';
-	}
-	put = storage_put(&place->storage, view->history.name, names, place->settings->staging.path,
-					  false);
-	view->is_shared = put == PUT_EXISTED;
-	/* Without a checksum, as with crypt, rclone skips any file of the same size. */
-	is_known = put == PUT_STORED && count == 1;
-	is_read_back = put != PUT_FAILED && !is_known && chain_read_back(place, own, count);
-	view->was_read_back = is_read_back;
-	for (uint32_t i = 0; i < count && result == SEND_DONE; i++)
+	view->was_read_back = false;
+	done = place->defers ? destination_verify_parts(place, parts, own, count, 0) : 0;
+	view->is_shared = true;
+	while (done < count && result == SEND_DONE)
 	{
-		if (!is_known && !is_read_back)
-			result = destination_settle_part(place, &parts[i], &own[i]);
-		else
-			chain_extend(&view->chain, &own[i], is_read_back);
+		PutResult put = destination_put_parts(place, parts + done,
+											  FAULT(archive_parts_unordered) ? count - done : 1);
+		uint32_t found = put == PUT_EXISTED ? destination_verify_parts(place, parts + done,
+																	   own + done, count - done, 1)
+											: 0;
+
+		view->is_shared &= put == PUT_EXISTED;
+		if (put == PUT_STORED)
+			chain_extend(&view->chain, &own[done], false);
+		else if (found == 0)
+			result = destination_settle_part(place, &parts[done], &own[done]);
+		done += Max(found, 1);
 	}
 	return result;
 }

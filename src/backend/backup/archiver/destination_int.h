@@ -57,10 +57,10 @@ extern SendResult chain_examine(Destination *place, ArchivedFiles *listed);
 extern bool chain_is_awaited(const Destination *place);
 /* Does the last entry of the previous listing contradict this member's Raft log? */
 extern bool chain_has_forked(const Destination *place);
-/* Does the archive have these headers, and those stored since the last time?  Also reads the base. */
-extern bool chain_read_back(Destination *place, const PartHeader *parts, uint32_t count);
+/* Counts the first of these headers that the archive has.  Also reads the base and recent parts. */
+extern uint32_t chain_read_back(Destination *place, const PartHeader *parts, uint32_t count);
 extern void chain_extend(Chain *chain, const PartHeader *part, bool is_read_back);
-/* Returns false if the storage fails.  header->magic is 0 if there is no intact header. */
+/* Returns false if nothing was read.  header->magic is 0 if there is no intact header. */
 extern bool chain_read_header(Storage *storage, const char *directory, const ArchivedFile *part,
 							  PartHeader *header);
 

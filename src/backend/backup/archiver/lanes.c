@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "lanes_int.h"
 
@@ -70,6 +71,18 @@ set_hold(Archiver *archiver, ArchiveHold hold)
 	archiver->check_at_ns = hold == ARCHIVE_HOLD_NONE ? 0 : archiver->facts.now_ns + HOLD_CHECK_NS;
 }
 
+/* [archive-17]  After a gap, a part would only keep the earlier ones from being restored. */
+static bool
+follows_gap(const Archiver *archiver, uint32_t position)
+{
+	const ArchiveQueue *queue = &archiver->facts.queue;
+	uint64_t before = Max(archiver->view.chain.last_index,
+						  position > 0 ? queue->parts[position - 1].last_index : 0);
+
+	return archiver->settings.kind->has_histories && position < queue->part_count && before != 0 &&
+		   queue->parts[position].first_index > before + 1 && !FAULT(archive_parts_after_gap);
+}
+
 /* ---- what to discard ---- */
 
 /*
@@ -113,8 +126,9 @@ lacks_first_backup(const Archiver *archiver)
 static bool
 parts_await_backup(const Archiver *archiver)
 {
-	return lacks_first_backup(archiver) && !archiver->schedule.attempts.is_failing &&
-		   !archiver->fails[SEND_BACKUP];
+	return follows_gap(archiver, 0) ||
+		   (lacks_first_backup(archiver) && !archiver->schedule.attempts.is_failing &&
+			!archiver->fails[SEND_BACKUP]);
 }
 
 static bool
@@ -155,7 +169,8 @@ count_parts_to_send(Archiver *archiver)
 		end = now_ns >= archiver->ripe_ns ? archiver->ripe_index : 0;
 	}
 	while (count < Min(queue->part_count, archiver->settings.kind->batch_parts) &&
-		   queue->parts[count].first_index < end && bytes < BATCH_BYTES)
+		   queue->parts[count].first_index < end && !follows_gap(archiver, count) &&
+		   bytes < BATCH_BYTES)
 		bytes += queue->parts[count++].bytes;
 	return count;
 }
@@ -168,6 +183,7 @@ lanes_need_backup(const Archiver *archiver)
 
 	return archiver->outdated_ns == 0 &&
 		   (lacks_first_backup(archiver) ||
+			(follows_gap(archiver, 0) && chain->is_own && !archiver->fails[SEND_CHECK]) ||
 			((settings->kind->has_histories || settings->interval_ns != 0) && chain->is_own &&
 			 !lanes_defer(archiver) && chain_is_long(chain, settings->quota_bytes)));
 }

@@ -157,3 +157,5 @@ RUSD_FAULT(leads_without_key, "a candidate whose key was deleted wins the electi
 RUSD_FAULT(archive_newest_wins, "a directory of the archive replaces all earlier ones")
 RUSD_FAULT(archive_position_ignored, "a descendant replaces what its parent has archived later")
 RUSD_FAULT(archive_token_hides_child, "a restore ignores a descendant with another token")
+RUSD_FAULT(archive_parts_unordered, "parts are uploaded concurrently")
+RUSD_FAULT(archive_parts_after_gap, "parts after a gap do not wait for a backup")

@@ -186,6 +186,7 @@ read_facts(Member *member)
 	facts->identity =
 		(HistoryIdentity){.history = member->site->cluster.history, .is_member = true};
 	facts->is_stopping = member->stop_ns != 0;
+	facts->free_bytes = Max(free_bytes(member), 0);
 	facts->disk_is_full = free_bytes(member) <= 0;
 }
 

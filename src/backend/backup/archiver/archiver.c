@@ -96,6 +96,7 @@ read_facts(void)
 	facts->has_identity = identity_read(my_shm, &facts->identity);
 	facts->is_stopping = stop_requested;
 	facts->disk_is_full = shm_disk_is_full(my_shm);
+	facts->free_bytes = my_fs->room == NULL ? -1 : my_fs->room(my_fs);
 	facts->staging_fails = process.scan_fails || process.part_fails || process.snap_db.is_failing;
 }
 
@@ -222,13 +223,20 @@ collect_jobs(void)
 static bool
 discard(const char *name)
 {
+	ArchiveFacts *facts = &archiver.facts;
+	uint64_t bytes = facts->queue.bytes;
+
 	log_error("discarding a file that was not archived: too many files are awaiting archiving",
 			  LOG_TEXT("file", name), LOG_UNSIGNED("waiting-bytes", archiver.facts.queue.bytes),
-			  LOG_INTEGER("archive-keep-size", config.archive_keep_size));
+			  LOG_INTEGER("archive-keep-size", config.archive_keep_size),
+			  LOG_INTEGER("free-bytes", facts->free_bytes));
 	count(my_area, COUNTER_ARCHIVE_LOST, 1);
 	if (archive_queue_remove(my_fs, name) != RUSD_OK)
 		return false;
 	scan_queue();
+	/* The file system may report the space only later, and not while a killed child has the file. */
+	if (facts->free_bytes >= 0)
+		facts->free_bytes += (int64_t) (bytes - facts->queue.bytes);
 	return true;
 }
 

@@ -333,6 +333,7 @@ typedef struct Attempts
 	uint64_t next_ns;
 	uint32_t failures; /* consecutive */
 	bool is_failing;
+	Status status; /* of the last one */
 } Attempts;
 
 /* When to take backups.  Times are monotonic unless noted. */

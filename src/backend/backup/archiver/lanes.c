@@ -12,6 +12,8 @@
 
 /* After a file is discarded, the walwriter needs this long to notice the free space. */
 #define DISCARD_PAUSE_NS (2 * NS_PER_S)
+/* On a full disk, a job that takes this long counts as failed. */
+#define STUCK_NS (5 * NS_PER_S)
 /* The longest time between two checks of the archive. */
 #define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
 /* A follower lets the leader store a part first. */
@@ -86,28 +88,43 @@ follows_gap(const Archiver *archiver, uint32_t position)
 /* ---- what to discard ---- */
 
 /*
- * Returns the file to discard, or NULL.  Successful copies drain the queue, so files are discarded
- * only while copies fail.  On a full disk, a very slow copy counts as a failure.
+ * [archive-18]  Parts leave the quota and the WAL's reserve free.  On a volume too small for that,
+ * they take a third of the space that the store is not using, and so shrink as it grows.
  */
-static const char *
-find_excess(const Archiver *archiver)
+static uint64_t
+backlog_limit(const Archiver *archiver)
 {
-	const ArchiveQueue *queue = &archiver->facts.queue;
-	uint64_t now_ns = archiver->facts.now_ns;
-	bool is_full = archiver->facts.disk_is_full && now_ns >= archiver->discard_at_ns;
+	const ArchiveSettings *settings = &archiver->settings;
+	uint64_t unused = (uint64_t) archiver->facts.free_bytes + archiver->facts.queue.part_bytes;
+	uint64_t needed = Min(settings->quota_bytes + settings->reserve_bytes, unused / 3 * 2);
 
-	for (Lane lane = LANE_MAIN; lane <= LANE_BACKUP && queue->files > 0; lane++)
-	{
-		const Job *job = &archiver->lanes[lane];
+	if (archiver->facts.free_bytes < 0 || FAULT(archive_backlog_unbounded))
+		return settings->keep_bytes;
+	return Min(settings->keep_bytes, unused - needed);
+}
 
-		/* A backup can exceed any limit that suits the quota.  One failed copy must not cause a gap. */
-		if (job->failures > 0 && (lane == LANE_MAIN || queue->has_backup) &&
-			(is_full || queue->part_bytes > archiver->settings.keep_bytes))
-			return lane == LANE_MAIN ? queue->oldest : queue->backup;
-		if (is_full && job->is_running && now_ns >= job->began_ns + COPY_LIMIT_NS)
-			return *job->name != '\0' ? job->name : queue->oldest;
-	}
-	return NULL;
+/* Sets the name of the file to discard, or returns false. */
+static bool
+find_excess(const Archiver *archiver, char name[QUEUE_NAME_BYTES])
+{
+	const ArchiveFacts *facts = &archiver->facts;
+	const ArchiveQueue *queue = &facts->queue;
+	bool is_short =
+		facts->disk_is_full || (uint64_t) facts->free_bytes < archiver->settings.reserve_bytes / 2;
+	bool is_stuck = archiver->is_foreign;
+
+	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
+		is_stuck |= archiver->lanes[lane].failures > 0 ||
+					(archiver->lanes[lane].is_running &&
+					 facts->now_ns - archiver->lanes[lane].began_ns >= STUCK_NS);
+	/* One part may exceed any limit.  Parts that wait for a backup must not keep it from fitting. */
+	if ((queue->part_count > 1 && queue->part_bytes > backlog_limit(archiver)) ||
+		(follows_gap(archiver, 0) && archiver->schedule.attempts.status == RUSD_NO_ROOM))
+		return archived_name(&queue->parts[0], name) != NULL;
+	if (!is_stuck || facts->now_ns < archiver->discard_at_ns)
+		return false;
+	memcpy(name, queue->has_backup ? queue->backup : queue->oldest, QUEUE_NAME_BYTES);
+	return queue->has_backup ? is_short : queue->files > 0 && facts->disk_is_full;
 }
 
 /* ---- what to send ---- */
@@ -156,7 +173,8 @@ count_parts_to_send(Archiver *archiver)
 	if (queue->part_count == 0 || parts_await_backup(archiver))
 		return 0;
 	/* A requested backup waits for a successful copy. */
-	if (is_remote_follower(archiver) && queue->part_bytes < BATCH_BYTES &&
+	if (is_remote_follower(archiver) &&
+		queue->part_bytes < Min(BATCH_BYTES, backlog_limit(archiver) / 4) &&
 		queue->part_count < BATCH_PARTS_MAX && !schedule_is_pending(&archiver->schedule))
 	{
 		if (lanes_defer(archiver) && now_ns < archiver->defer_until_ns)
@@ -170,7 +188,7 @@ count_parts_to_send(Archiver *archiver)
 	}
 	while (count < Min(queue->part_count, archiver->settings.kind->batch_parts) &&
 		   queue->parts[count].first_index < end && !follows_gap(archiver, count) &&
-		   bytes < BATCH_BYTES)
+		   bytes <= Min(BATCH_BYTES, backlog_limit(archiver) / 4))
 		bytes += queue->parts[count++].bytes;
 	return count;
 }
@@ -263,7 +281,9 @@ ArchiveAction
 lanes_next(Archiver *archiver)
 {
 	const ArchiveFacts *facts = &archiver->facts;
-	const char *excess = facts->is_stopping ? NULL : find_excess(archiver);
+	ArchiveAction discard = {.kind = ACTION_DISCARD};
+	const char *excess =
+		!facts->is_stopping && find_excess(archiver, discard.name) ? discard.name : NULL;
 	Lineage *lineage = &archiver->view.lineage;
 	bool is_busy = archiver->hold == ARCHIVE_HOLD_CHECKING;
 
@@ -294,7 +314,7 @@ lanes_next(Archiver *archiver)
 	{
 		archiver->discard_at_ns = facts->now_ns + DISCARD_PAUSE_NS;
 		schedule_request(&archiver->schedule);
-		return (ArchiveAction){ACTION_DISCARD, .name = excess};
+		return discard;
 	}
 	for (SendJob kind = SEND_CHECK; kind < SEND_JOB_COUNT; kind++)
 	{

@@ -21,6 +21,7 @@ typedef struct ArchiveFacts
 	HistoryIdentity identity;
 	bool is_stopping;
 	bool disk_is_full;
+	int64_t free_bytes; /* on the data volume; negative if unknown */
 	ArchiveQueue queue;
 	bool staging_fails;   /* reading the queue, writing a part, or refreshing member/snap/db */
 	uint64_t unmarked_ns; /* since when entries have been waiting for a POINT, or 0 */
@@ -70,7 +71,7 @@ typedef struct ArchiveAction
 		ACTION_DISCARD
 	} kind;
 	Lane lane;
-	const char *name; /* of the staged file to discard */
+	char name[QUEUE_NAME_BYTES]; /* of the staged file to discard */
 	uint32_t wait_ms;
 } ArchiveAction;
 

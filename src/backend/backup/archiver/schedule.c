@@ -17,6 +17,7 @@
 void
 attempts_note(Attempts *attempts, Status status, uint64_t now_ns)
 {
+	attempts->status = status;
 	attempts->failures = status == RUSD_OK ? 0 : attempts->failures + 1;
 	/* A Raft snapshot or a burst of writes may interrupt one backup of a healthy member. */
 	attempts->is_failing =

@@ -237,7 +237,7 @@ RUSD_PARAM_TEXT(archive_dir, "archive-dir", STRING, "", "", HONOURED, FIXED, "Di
 RUSD_PARAM_TEXT(archive_remote, "archive-remote", STRING, "", "", HONOURED, FIXED, "Object storage in which to archive WAL parts and backups, as an rclone REMOTE:PATH such as s3:bucket/rack-1. The bucket must exist.", "")
 RUSD_PARAM_TEXT(rclone_program, "rclone-program", STRING, "rclone", "", HONOURED, FIXED, "Name or path of the rclone program that --archive-remote runs.", "")
 RUSD_PARAM_INT(archive_timeout, "archive-timeout", DURATION, PARAM_MINUTE, PARAM_SECOND, 24 * PARAM_HOUR, HONOURED, FIXED, "Approximate maximum time before a write is ready for archiving; longer during a backup, except with --archive-remote.", "")
-RUSD_PARAM_INT(archive_keep_size, "archive-keep-size", SIZE, 10 * PARAM_GIB, 64 * PARAM_MIB, INT64_MAX, HONOURED, FIXED, "Maximum size of WAL awaiting archiving; beyond it, the oldest files are discarded.", "")
+RUSD_PARAM_INT(archive_keep_size, "archive-keep-size", SIZE, 10 * PARAM_GIB, 64 * PARAM_MIB, INT64_MAX, HONOURED, FIXED, "Maximum size of WAL awaiting archiving; beyond it, or if the volume runs short, the oldest files are discarded.", "")
 RUSD_PARAM_INT(backup_interval, "backup-interval", DURATION, 0, 0, INT64_MAX, HONOURED, FIXED, "Interval between full backups to the archive; 0: disabled.", "")
 RUSD_PARAM_INT(backup_keep, "backup-keep", UINT, 0, 0, INT32_MAX, HONOURED, FIXED, "Number of scheduled backups to keep in the archive; older backups and their WAL are removed. 0, or no --backup-interval: keep all.", "")
 RUSD_PARAM_BOOL(restore_from_archive, "restore-from-archive", false, HONOURED, FIXED, "If no member has data, restore the cluster from --archive-remote instead of waiting. Requires --initial-cluster-state=auto.", "")

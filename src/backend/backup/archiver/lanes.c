@@ -63,6 +63,12 @@ check_interval_ns(const Archiver *archiver)
 			   CHECK_INTERVAL_MAX_NS);
 }
 
+static uint64_t
+heartbeat_ns(const Archiver *archiver)
+{
+	return catalog_heartbeat_s(archiver->settings.timeout_ns) * NS_PER_S;
+}
+
 /* [archive-15] */
 static void
 set_hold(Archiver *archiver, ArchiveHold hold)
@@ -270,6 +276,9 @@ begin_job(Archiver *archiver, Job *job, SendJob kind)
 		job->files[job->file_count++].last_index = queue->backup_index;
 		memcpy(job->name, queue->backup, sizeof(job->name));
 	}
+	/* One that hangs must be replaced before the third silent period ends. */
+	else if (kind == SEND_HEARTBEAT)
+		job->limit_ns = job->began_ns + 2 * heartbeat_ns(archiver);
 	if (job->file_count > 0)
 		job->limit_ns += queue->bytes * BYTE_LIMIT_NS *
 						 (strstr(job->name, PACKED_SUFFIX) != NULL ? PACKED_RATIO_MAX : 1);
@@ -419,8 +428,7 @@ on_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 		(job->kind == SEND_PARTS && !archiver->view.is_shared && !archiver->view.is_followed &&
 		 archiver->view.standing == STANDING_CURRENT))
 	{
-		archiver->heartbeat_at_ns =
-			now_ns + catalog_heartbeat_s(archiver->settings.timeout_ns) * NS_PER_S;
+		archiver->heartbeat_at_ns = now_ns + heartbeat_ns(archiver);
 		archiver->fails[SEND_HEARTBEAT] = false;
 	}
 	archiver->schedule.copies_succeed |= job->kind == SEND_PARTS;
@@ -453,7 +461,9 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 			archiver->hold = ARCHIVE_HOLD_COMPARING;
 		return;
 	}
-	archiver->fails[job->kind] = result == SEND_FAILED;
+	/* The timeout of a heartbeat is short enough for a busy machine to miss it once. */
+	archiver->fails[job->kind] =
+		result == SEND_FAILED && (job->kind != SEND_HEARTBEAT || view != NULL || job->failures > 0);
 	if (result == SEND_DONE)
 	{
 		job->failures = 0;
@@ -462,6 +472,11 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 	}
 	job->retry_ns =
 		now_ns + Min(UINT64_C(1) << Min(job->failures, 16), RETRY_DELAY_MAX_S) * NS_PER_S;
+	/* [archive-14]  The first heartbeat needs the name of the directory. */
+	if (archiver->settings.kind->has_histories &&
+		(job->kind == SEND_HEARTBEAT || !archiver->view.is_located) &&
+		!FAULT(archive_heartbeat_backs_off))
+		job->retry_ns = Min(job->retry_ns, job->began_ns + heartbeat_ns(archiver));
 	if (result == SEND_FOREIGN)
 	{
 		archiver->is_foreign = true;

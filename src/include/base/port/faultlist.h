@@ -160,3 +160,4 @@ RUSD_FAULT(archive_token_hides_child, "a restore ignores a descendant with anoth
 RUSD_FAULT(archive_parts_unordered, "parts are uploaded concurrently")
 RUSD_FAULT(archive_parts_after_gap, "parts after a gap do not wait for a backup")
 RUSD_FAULT(archive_backlog_unbounded, "the backlog of parts ignores the free space")
+RUSD_FAULT(archive_heartbeat_backs_off, "failed heartbeats are retried with backoff")

@@ -159,7 +159,10 @@ request(Storage *storage, uint64_t weight)
 		return true;
 	if (world.weather == BUCKET_HANGS)
 	{
-		(void) task_sleep(3600 * NS_PER_S);
+		(void) task_sleep((weight > 0               ? 3600
+						   : storage->timeout_s > 0 ? storage->timeout_s
+													: 300) *
+						  NS_PER_S);
 		return storage_fail(storage, "timed out");
 	}
 	ns += below(4) * 50 * MS + (world.weather == BUCKET_SLOW ? (1 + weight / MIB) * NS_PER_S : 0);
@@ -236,7 +239,7 @@ memory_put(Storage *storage, const char *directory, const char *names, const cha
 	Object files[BATCH_PARTS_MAX];
 	char name[CATALOG_NAME_BYTES];
 	size_t count = 0;
-	bool good = request(storage, 0), has_failed = !good, has_stored = false;
+	bool good = request(storage, 1), has_failed = !good, has_stored = false;
 
 	while (good && next_name(&names, name))
 	{

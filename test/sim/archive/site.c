@@ -253,7 +253,7 @@ collect_jobs(Member *member)
 		const Task *task = &member->tasks[lane];
 		char name[PART_NAME_BYTES];
 
-		if (!member->archiver.lanes[lane].is_running || task->is_alive)
+		if (!lanes_await_result(&member->archiver, lane) || task->is_alive)
 			continue;
 		lanes_finish(&member->archiver, lane, task->result, &task->view);
 		for (uint32_t i = 0; i < task->job.file_count && task->result == SEND_DONE; i++)

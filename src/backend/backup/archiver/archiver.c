@@ -206,13 +206,13 @@ collect_jobs(void)
 	{
 		SendResult result;
 
-		if (process.children[lane] == 0)
+		is_busy |= process.children[lane] != 0;
+		if (!lanes_await_result(&archiver, lane))
 			continue;
 		result = sending_poll(process.children[lane], &archiver.lanes[lane], &has_view);
 		if (result != SEND_RUNNING)
 			finish_job(lane, result, has_view);
 		has_succeeded |= result == SEND_DONE;
-		is_busy |= result == SEND_RUNNING;
 	}
 	/* Reaps the children that sending_stop() has killed. */
 	while (!is_busy && waitpid(-1, NULL, WNOHANG) > 0)

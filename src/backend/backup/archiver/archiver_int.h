@@ -37,7 +37,8 @@ typedef enum SendJob
 /* Each lane runs one job at a time. */
 typedef enum Lane
 {
-	LANE_MAIN, /* its jobs alone update the view */
+	LANE_MAIN,
+	LANE_CHECK, /* the jobs of later lanes do not update the view */
 	LANE_BACKUP,
 	LANE_HEARTBEAT,
 	LANE_COUNT,
@@ -227,6 +228,9 @@ typedef struct Chain
 	uint32_t recent_count;
 } Chain;
 
+/* chain.c */
+extern void chain_extend(Chain *chain, const PartHeader *part, bool is_read_back);
+
 /* Should a backup shorten the replay?  Such backups add at most a quarter to the archive. */
 static inline bool
 chain_is_long(const Chain *chain, uint64_t bytes_max)
@@ -265,7 +269,9 @@ typedef struct ArchiveView
 	bool is_shared;           /* another member had stored the last parts */
 	bool was_read_back;       /* since the last check */
 	uint32_t checks_unlisted; /* checks to come that need not list the directory */
-	uint32_t waits;           /* checks that found this member still behind the archive */
+	uint32_t doubts;          /* counts the reasons to list it nevertheless */
+	uint32_t doubts_listed;
+	uint32_t waits; /* checks that found this member still behind the archive */
 	bool rehearsal_failed;
 	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
 } ArchiveView;

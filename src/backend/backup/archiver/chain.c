@@ -376,7 +376,7 @@ chain_read_back(Destination *place, const PartHeader *parts, uint32_t count)
 		heads_count_prefix(&heads, chain->recent, chain->recent_count) == chain->recent_count)
 		chain_forget_recent(chain);
 	else
-		view->checks_unlisted = 0;
+		view->doubts++;
 	return heads_count_prefix(&heads, parts, count);
 }
 

@@ -68,6 +68,7 @@ destination_examine(Destination *place)
 	SendResult result = is_flat ? destination_check_directory(place) : SEND_DONE;
 
 	view->checks_unlisted = 0;
+	view->doubts_listed = view->doubts;
 	if (result == SEND_DONE && (is_flat || view->exists))
 		result =
 			destination_result(place, archived_list(&place->storage, view->history.name, &listed));
@@ -102,7 +103,8 @@ destination_check_chain(Destination *place)
 	if (view->checks_unlisted > 0 && !view->was_read_back)
 		(void) chain_read_back(place, NULL, 0);
 	view->was_read_back = false;
-	if (view->checks_unlisted == 0 || !view->exists || !view->chain.is_own)
+	if (view->checks_unlisted == 0 || view->doubts != view->doubts_listed || !view->exists ||
+		!view->chain.is_own)
 		return destination_examine(place);
 	view->checks_unlisted--;
 	return SEND_DONE;
@@ -190,7 +192,7 @@ destination_settle_part(Destination *place, const ArchivedFile *part, const Part
 	/* The next listing reports the gap. */
 	if (chain->unreadable.last_index <= chain->base.last_index)
 		chain->unreadable = *part;
-	place->view->checks_unlisted = 0;
+	place->view->doubts++;
 	return SEND_DONE;
 }
 

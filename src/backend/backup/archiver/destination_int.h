@@ -59,7 +59,6 @@ extern bool chain_is_awaited(const Destination *place);
 extern bool chain_has_forked(const Destination *place);
 /* Counts the first of these headers that the archive has.  Also reads the base and recent parts. */
 extern uint32_t chain_read_back(Destination *place, const PartHeader *parts, uint32_t count);
-extern void chain_extend(Chain *chain, const PartHeader *part, bool is_read_back);
 /* Returns false if nothing was read.  header->magic is 0 if there is no intact header. */
 extern bool chain_read_header(Storage *storage, const char *directory, const ArchivedFile *part,
 							  PartHeader *header);

@@ -27,6 +27,9 @@
 #define HOLD_CHECK_NS (5 * NS_PER_S)
 /* The longest wait for the check that confirms a gap. */
 #define GAP_CHECK_NS (5 * NS_PER_S)
+/* For a read without progress.  Some back ends first load a whole listing, so a few wait longer. */
+#define READ_TIMEOUT_S 30
+#define LONG_READ_TIMEOUT_S 300
 #define RETRY_DELAY_MAX_S 60
 /* The timeout of a copy: 10 minutes, plus 10 µs for each queued byte. */
 #define COPY_LIMIT_NS (600 * NS_PER_S)
@@ -42,7 +45,7 @@ const ArchiveKind archive_kinds[] = {
 							  .check_timeouts = 1,
 							  .repair_s = 24 * 3600},
 	/* Requests cost time and money. */
-	[ARCHIVE_TO_REMOTE] = {{LANE_MAIN, LANE_MAIN, LANE_BACKUP, LANE_HEARTBEAT},
+	[ARCHIVE_TO_REMOTE] = {{LANE_CHECK, LANE_MAIN, LANE_BACKUP, LANE_HEARTBEAT},
 						   .batch_parts = BATCH_PARTS_MAX,
 						   .check_timeouts = 12,
 						   .repair_s = 600,
@@ -254,6 +257,12 @@ job_is_due(Archiver *archiver, SendJob kind)
 		   facts->now_ns >= archiver->heartbeat_at_ns;
 }
 
+static uint64_t
+sent_index(const ArchiveQueue *queue)
+{
+	return Max(queue->part_count > 0 ? queue->parts[0].first_index : queue->next_index, 1) - 1;
+}
+
 static void
 begin_job(Archiver *archiver, Job *job, SendJob kind)
 {
@@ -282,8 +291,13 @@ begin_job(Archiver *archiver, Job *job, SendJob kind)
 	if (job->file_count > 0)
 		job->limit_ns += queue->bytes * BYTE_LIMIT_NS *
 						 (strstr(job->name, PACKED_SUFFIX) != NULL ? PACKED_RATIO_MAX : 1);
-	if (archiver->outdated_ns != 0)
-		archiver->view.checks_unlisted = 0;
+	if (kind != SEND_CHECK)
+		return;
+	archiver->view.doubts += archiver->outdated_ns != 0;
+	archiver->checked.reach = archiver->view.chain.reach;
+	archiver->checked.sent_index = sent_index(queue);
+	archiver->checked.doubts = archiver->view.doubts;
+	archiver->checked.is_overtaken = false;
 }
 
 ArchiveAction
@@ -341,18 +355,18 @@ lanes_next(Archiver *archiver)
 Destination
 lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
 {
-	const ArchiveQueue *queue = &archiver->facts.queue;
 	const Job *job = &archiver->lanes[lane];
-	uint64_t unsent = queue->part_count > 0 ? queue->parts[0].first_index : queue->next_index;
+	Storage storage = archiver->settings.storage;
 
+	storage.timeout_s = job->failures % 4 == 3 ? LONG_READ_TIMEOUT_S : READ_TIMEOUT_S;
 	*view = archiver->view;
 	view->pause_ns = NS_PER_S / 10;
 	return (Destination){.settings = &archiver->settings,
-						 .storage = archiver->settings.storage,
+						 .storage = storage,
 						 .view = view,
 						 .file = *job->name != '\0' ? job->name : NULL,
 						 .history_id = job->history_id,
-						 .sent_index = unsent - Min(unsent, 1),
+						 .sent_index = sent_index(&archiver->facts.queue),
 						 .is_held = archiver->hold != ARCHIVE_HOLD_NONE,
 						 .defers = lanes_defer(archiver),
 						 .is_wanted = archiver->schedule.is_wanted};
@@ -444,6 +458,37 @@ on_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 	}
 }
 
+/* Adds the parts that were copied during a check to its result. */
+static void
+merge_check(Archiver *archiver, ArchiveView checked)
+{
+	const ArchiveView *copied = &archiver->view;
+	Chain *chain = &checked.chain;
+
+	if (archiver->checked.is_overtaken && strcmp(checked.history.name, copied->history.name) == 0)
+	{
+		if (archiver->checked.reach != 0 && chain->reach >= archiver->checked.reach)
+			chain->reach = Max(chain->reach, copied->chain.reach);
+		for (uint32_t i = 0; i < copied->chain.recent_count; i++)
+			if (copied->chain.recent[i].last_index > archiver->checked.sent_index)
+				chain_extend(chain, &copied->chain.recent[i], false);
+		if (copied->chain.unread_parts >= UNREADABLE_AFTER_FAILURES)
+			chain->unreadable = copied->chain.unreadable;
+		chain->unread_parts = copied->chain.unread_parts;
+		checked.is_shared = copied->is_shared;
+		checked.doubts +=
+			copied->doubts != archiver->checked.doubts || chain->reach < chain->last_index;
+	}
+	archiver->view = checked;
+}
+
+bool
+lanes_await_result(const Archiver *archiver, Lane lane)
+{
+	return archiver->lanes[lane].is_running && archiver->lanes[lane].limit_ns != 0 &&
+		   (lane != LANE_CHECK || !archiver->lanes[LANE_MAIN].is_running);
+}
+
 void
 lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView *view)
 {
@@ -454,6 +499,9 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 	job->is_running = false;
 	if (lane == LANE_MAIN && view != NULL)
 		archiver->view = *view;
+	else if (lane == LANE_CHECK && view != NULL)
+		merge_check(archiver, *view);
+	archiver->checked.is_overtaken |= lane == LANE_MAIN;
 	if (result == SEND_UNDECIDED && view != NULL)
 	{
 		job->retry_ns = now_ns + view->pause_ns;
@@ -482,6 +530,8 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 		archiver->is_foreign = true;
 		archiver->view.chain.is_own = false;
 		archiver->check_at_ns = 0;
+		archiver->lanes[LANE_CHECK].limit_ns = 0;
+		archiver->lanes[LANE_CHECK].retry_ns = job->retry_ns;
 	}
 	if (++job->failures >= HOLD_FAILURES && archiver->hold != ARCHIVE_HOLD_SUPERSEDED)
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
@@ -503,7 +553,8 @@ lanes_can_drain(const Archiver *archiver)
 {
 	const ArchiveQueue *queue = &archiver->facts.queue;
 
-	if (archiver->hold != ARCHIVE_HOLD_NONE || archiver->lanes[LANE_MAIN].failures > 0)
+	if (archiver->hold != ARCHIVE_HOLD_NONE || archiver->lanes[LANE_MAIN].failures > 0 ||
+		(archiver->lanes[LANE_CHECK].failures > 0 && !archiver->view.chain.is_own))
 		return false;
 	return (queue->has_backup && archiver->lanes[LANE_BACKUP].failures == 0) ||
 		   (queue->part_count > 0 && (!parts_await_backup(archiver) || archiver->outdated_ns != 0));

@@ -42,6 +42,13 @@ typedef struct Archiver
 	bool is_foreign;   /* the archive was refused, and not accepted since */
 	uint32_t requests; /* for positions->archive_requests */
 	uint64_t discard_at_ns;
+	/* The state when the running check began. */
+	struct
+	{
+		uint64_t reach, sent_index;
+		uint32_t doubts;
+		bool is_overtaken; /* by a copy of parts */
+	} checked;
 	uint64_t check_at_ns;
 	uint64_t outdated_ns; /* when a backup was copied that no check has seen, or 0 */
 	uint32_t gap_checks;  /* consecutive ones that found a gap */
@@ -79,6 +86,8 @@ typedef struct ArchiveAction
 extern ArchiveAction lanes_next(Archiver *archiver);
 /* Prepares the argument for destination_run(), with a copy of the view in *view. */
 extern Destination lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view);
+/* The result of a check waits for the end of a copy of parts.  Ask in the order of the lanes. */
+extern bool lanes_await_result(const Archiver *archiver, Lane lane);
 /* `view` is NULL if the child was killed.  After SEND_DONE, the caller dequeues the job's files. */
 extern void lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView *view);
 extern bool lanes_defer(const Archiver *archiver);

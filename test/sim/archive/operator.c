@@ -117,9 +117,10 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 #define STEPS(X)                                                                                   \
 	X(CRASH)                                                                                       \
 	X(STOP)                                                                                        \
-	X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND)               \
-		X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE)   \
-			X(REVERT_BUCKET) X(START) X(RECOVER)
+	X(STOP_ALL)                                                                                    \
+	X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE)  \
+		X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START)  \
+			X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
 
@@ -280,8 +281,8 @@ is_protected(const Site *site)
 	{
 		const ArchiveStatus *status = &site->members[i].status;
 
-		if (!site->members[i].is_up || status->is_stopped || status->is_failing ||
-			status->is_behind ||
+		if (!site->members[i].is_up || site->members[i].archiver.expiry_fails ||
+			status->is_stopped || status->is_failing || status->is_behind ||
 			status->archived.revision != site->cluster.log[site->cluster.last_index].revision)
 			return false;
 	}

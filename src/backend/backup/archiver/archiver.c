@@ -296,7 +296,7 @@ publish_status(void)
 	atomic_store(&my_shm->positions->archive_requests, archiver.requests);
 	(void) set_condition(CONDITION_SUPERSEDED, archiver.hold == ARCHIVE_HOLD_SUPERSEDED);
 	(void) set_condition(CONDITION_ARCHIVE_STOPPED, status.is_stopped);
-	(void) set_condition(CONDITION_ARCHIVE_FAILING, status.is_failing);
+	(void) set_condition(CONDITION_ARCHIVE_FAILING, status.is_failing || archiver.expiry_fails);
 	set_gauge(GAUGE_ARCHIVE_REVISION, (uint64_t) status.archived.revision);
 	set_gauge(GAUGE_ARCHIVE_REVISION_TIME, status.archived.wall_ms / 1000);
 	if (status.restores && !status.is_failing && !status.is_behind &&

@@ -254,6 +254,7 @@ typedef struct ArchiveView
 	Chain chain;
 	uint64_t pause_ns;     /* after SEND_UNDECIDED */
 	uint64_t directory_id; /* of --archive-dir */
+	bool expiry_fails;     /* the result of a backup's copy */
 
 	/* The rest is for --archive-remote. */
 	CatalogHistory history; /* the name is "" in a flat archive */

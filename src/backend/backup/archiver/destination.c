@@ -305,6 +305,23 @@ destination_has_space(const Destination *place, uint64_t bytes)
 	return free_bytes < 0 || (uint64_t) free_bytes >= bytes;
 }
 
+/* A failure does not undo the copy.  It is retried with the next backup. */
+static SendResult
+destination_expire(Destination *place)
+{
+	const ArchiveSettings *settings = place->settings;
+	ArchiveView *view = place->view;
+
+	view->expiry_fails = view->chain.read_failures == 0 && settings->keep != 0 &&
+						 settings->interval_ns != 0 &&
+						 !archived_expire(&place->storage, view->history.name,
+										  settings->interval_ns, settings->keep);
+	if (view->expiry_fails)
+		log_warn("could not remove expired archive files: allow deletions, or set --backup-keep=0",
+				 LOG_TEXT("error", place->storage.message));
+	return SEND_DONE;
+}
+
 /* Completes the StorageEntry that has this name. */
 static bool
 destination_find_staged(void *arg, const StorageEntry *entry)
@@ -331,7 +348,7 @@ destination_store_backup(Destination *place, uint64_t index)
 	if (!storage_list(&staging, "", destination_find_staged, &own))
 		return destination_fail(place, staging.message);
 	if (destination_has_recent_backup(place, own.stored_ns, index))
-		return SEND_DONE;
+		return place->view->expiry_fails ? destination_expire(place) : SEND_DONE;
 	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
 	place->settings->read_position(&position);
 	if (chain->read_failures > 0 && !position.is_leader && !destination_is_flat(place))
@@ -350,13 +367,7 @@ destination_store_backup(Destination *place, uint64_t index)
 		result = destination_result(
 			place, storage_put(&place->storage, directory, name, staging.path, true) != PUT_FAILED);
 	unpacker_close(unpacker);
-	if (result == SEND_DONE && chain->read_failures == 0 && place->settings->keep != 0 &&
-		place->settings->interval_ns != 0 &&
-		!archived_expire(&place->storage, directory, place->settings->interval_ns,
-						 place->settings->keep))
-		log_warn("could not remove expired archive files",
-				 LOG_TEXT("error", place->storage.message));
-	return result;
+	return result == SEND_DONE ? destination_expire(place) : result;
 }
 
 static SendResult

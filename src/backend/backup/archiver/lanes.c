@@ -361,6 +361,7 @@ lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
 	storage.timeout_s = job->failures % 4 == 3 ? LONG_READ_TIMEOUT_S : READ_TIMEOUT_S;
 	*view = archiver->view;
 	view->pause_ns = NS_PER_S / 10;
+	view->expiry_fails = archiver->expiry_fails;
 	return (Destination){.settings = &archiver->settings,
 						 .storage = storage,
 						 .view = view,
@@ -501,6 +502,8 @@ lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView
 		archiver->view = *view;
 	else if (lane == LANE_CHECK && view != NULL)
 		merge_check(archiver, *view);
+	if (job->kind == SEND_BACKUP && view != NULL)
+		archiver->expiry_fails = view->expiry_fails;
 	archiver->checked.is_overtaken |= lane == LANE_MAIN;
 	if (result == SEND_UNDECIDED && view != NULL)
 	{

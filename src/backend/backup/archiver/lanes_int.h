@@ -39,6 +39,7 @@ typedef struct Archiver
 	ArchiveView view;
 	/* Each fails on its own, so that a part that is copied does not hide a backup that is not. */
 	bool fails[SEND_JOB_COUNT];
+	bool expiry_fails;
 	bool is_foreign;   /* the archive was refused, and not accepted since */
 	uint32_t requests; /* for positions->archive_requests */
 	uint64_t discard_at_ns;

@@ -291,9 +291,14 @@ set_location(Archive *archive, const char *name)
 static Status
 enter_history(Archive *archive, const char *name)
 {
+	Status status;
+
 	set_location(archive, name);
 	archive->stop_index = UINT64_MAX;
-	return archive_list(archive);
+	status = archive_list(archive);
+	if (status == RUSD_OK && archive->listed.count == 0 && archive->listed.has_wrapped)
+		return archive_fail(archive, RUSD_IO, "", "directory is unreadable: " ARCHIVE_IS_WRAPPED);
+	return status;
 }
 
 static Status
@@ -611,6 +616,9 @@ warn_of_later_histories(Archive *archive)
 				 .has_later_start)
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST "a cluster was restored later, and has stored no backup");
+	else if (archive->catalog->has_wrapped && !is_flat(archive->catalog))
+		(void) archive_fail(archive, RUSD_OK, "",
+							NOT_LATEST "other entries of the archive look encrypted");
 	else
 		return;
 	archive->warn(archive->message);

@@ -17,7 +17,7 @@
 #define HISTORY_FORMAT "%08" PRIu32 "-%016" PRIx64 "-%016" PRIx64
 #define RECORD_FORMAT                                                                              \
 	LINEAGE_NAME "-%" PRIu64 "-%" PRIx64 "-%" PRIu64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-"       \
-																						 "%" PRIx64
+				 "%" PRIx64
 #define MARKER_RESTORED "restored"
 
 /* ---- histories ---- */
@@ -89,6 +89,8 @@ catalog_add_entry(void *arg, const StorageEntry *entry)
 		return catalog_add_record(catalog, record);
 	else if (archived_parse(entry, &file))
 		catalog->has_files = true;
+	else if (archived_is_wrapped(entry->name))
+		catalog->has_wrapped = true;
 	else if (strlen(entry->name) < CATALOG_NAME_BYTES)
 	{
 		CatalogMarker marker = {.stored_ns = entry->stored_ns};
@@ -204,7 +206,7 @@ catalog_measure(Catalog *catalog, CatalogHistory *history)
 		return history;
 	catalog->is_incomplete = !archived_list(catalog->storage, history->name, &listed);
 	history->is_measured = true;
-	history->has_files |= listed.last_index != 0;
+	history->has_files |= listed.last_index != 0 || listed.has_wrapped;
 	history->has_backup = archived_newest_backup(&listed) != NULL;
 	history->is_chosen = listed.is_chosen;
 	history->end.index = listed.last_index;

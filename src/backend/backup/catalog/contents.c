@@ -15,6 +15,10 @@
 /* rclone holds the files of one removal in memory. */
 #define REMOVE_BATCH 4096
 
+#define DIGITS "0123456789"
+#define LOWER "abcdefghijklmnopqrstuvwxyz"
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
 /* The capacity doubles whenever the count reaches a power of two. */
 bool
 catalog_grow(void *list, uint32_t count, size_t size)
@@ -39,6 +43,34 @@ archived_parse(const StorageEntry *entry, ArchivedFile *file)
 	file->is_backup = backup_parse(entry->name, &file->last_index);
 	file->first_index = file->last_index;
 	return file->is_backup || part_parse(entry->name, &file->first_index, &file->last_index);
+}
+
+/* Is it the unpadded encoding of whole cipher blocks, with so many bits per character? */
+static bool
+encodes_blocks(const char *name, size_t length, const char *alphabet, size_t bits)
+{
+	return strspn(name, alphabet) >= length && length * bits >= 128 && length * bits % 128 < bits;
+}
+
+bool
+archived_is_wrapped(const char *name)
+{
+	size_t length = strcspn(name, "/"), number = strspn(name, DIGITS), foreign = 0;
+	const char *suffix =
+		strstr(name, ".part.") != NULL ? strstr(name, ".part.") : strstr(name, ".db.");
+
+	/* compress, chunker, and crypt with readable names add a suffix.  So does an unfinished upload. */
+	if (strspn(name, DIGITS "abcdef") == 16 && suffix != NULL)
+		return strstr(suffix, ".partial") == NULL;
+	while ((uint8_t) name[foreign] >= 0x80)
+		foreign++;
+	/* The name encodings of crypt: base32, base64, base32768 and obfuscation. */
+	return encodes_blocks(name, length, DIGITS "abcdefghijklmnopqrstuv", 5) ||
+		   (encodes_blocks(name, length, DIGITS LOWER UPPER "-_", 6) &&
+			strpbrk(name + 1, UPPER) != NULL && strpbrk(name, LOWER) != NULL) ||
+		   (foreign == length && length >= 18) ||
+		   (0 < number && number <= 3 && name[number] == '.' &&
+			(name[length] == '/' || length > 20));
 }
 
 static int
@@ -93,7 +125,10 @@ archived_add(void *files, const StorageEntry *entry)
 		found->owner_id = strtoull(entry->name + strlen(HISTORY_OWNER), NULL, 16);
 	found->is_chosen |= strcmp(entry->name, ARCHIVE_CHOSEN) == 0;
 	if (!archived_parse(entry, &file))
+	{
+		found->has_wrapped |= archived_is_wrapped(entry->name);
 		return true;
+	}
 	if (!file.is_backup)
 		found->wal_end = Max(found->wal_end, file.last_index);
 	if (file.last_index >= found->last_index + file.is_backup)

@@ -324,6 +324,16 @@ recover_report_unreadable(const char *flag, const Storage *storage, ArchiveReply
 					storage->message);
 }
 
+/* [membership-9] */
+static bool
+recover_read(Catalog *catalog, Storage *storage, const char *token)
+{
+	if (!catalog_read(catalog, storage, token))
+		return false;
+	(void) snprintf(storage->message, sizeof(storage->message), ARCHIVE_IS_WRAPPED);
+	return !catalog->has_wrapped || catalog->has_own_token || catalog->has_files;
+}
+
 /* [restore-13] Sets the reply unless the owner has stopped. */
 static bool
 recover_await_owner(Recovery *recovery, ArchiveReply *reply)
@@ -401,12 +411,12 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 {
 	Storage storage = storage_remote(config.rclone_program, config.restore_source);
 	Catalog catalog;
-	bool good = catalog_read(&catalog, &storage, NULL);
+	bool good = recover_read(&catalog, &storage, NULL);
 
 	if (good && catalog.has_other_token)
 	{
 		catalog_free(&catalog);
-		good = catalog_read(&catalog, &storage, config.initial_cluster_token);
+		good = recover_read(&catalog, &storage, config.initial_cluster_token);
 	}
 	if (!good)
 		recover_report_unreadable("--restore-source", &storage, reply);
@@ -466,6 +476,12 @@ archive_dir_look(ArchiveReply *reply)
 			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
 			storage.message);
 	}
+	else if (listed.count == 0 && listed.has_wrapped)
+	{
+		reply->state = ARCHIVE_FAULTY;
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"--archive-dir has files that look like a compressed or encrypted archive");
+	}
 	else if (listed.count > 0)
 	{
 		*reply =
@@ -492,7 +508,7 @@ recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 						-1, 0);
 	Check(recovery != MAP_FAILED);
 	recovery->own = *config.archive_remote != '\0' ? &catalog : NULL;
-	if (recovery->own != NULL && (!catalog_read(&catalog, &storage, config.initial_cluster_token) ||
+	if (recovery->own != NULL && (!recover_read(&catalog, &storage, config.initial_cluster_token) ||
 								  !recover_compare(&catalog, reply)))
 	{
 		recovery->watch.since_ns = 0;

@@ -37,8 +37,9 @@ typedef struct ArchivedFiles
 
 	/* These cover the whole directory. */
 	uint64_t last_index;
-	ArchivedFile last_file;        /* which has it; a part if possible */
-	uint64_t wal_end;              /* the last index in any part */
+	ArchivedFile last_file; /* which has it; a part if possible */
+	uint64_t wal_end;       /* the last index in any part */
+	bool has_wrapped;
 	bool is_chosen;                /* it has ARCHIVE_CHOSEN */
 	uint64_t stored_ns;            /* of the file that was stored last */
 	char refusal[PART_NAME_BYTES]; /* the name of the newest ARCHIVE_REFUSED file, or "" */
@@ -47,6 +48,11 @@ typedef struct ArchivedFiles
 } ArchivedFiles;
 
 extern bool archived_parse(const StorageEntry *entry, ArchivedFile *file);
+/* Could this be an archive's file or directory, written through a remote such as crypt? */
+extern bool archived_is_wrapped(const char *name);
+#define ARCHIVE_IS_WRAPPED                                                                         \
+	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them, such "  \
+	"as a crypt remote"
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
 extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
 /* Returns the names of the chosen files, one per line, or NULL.  The caller frees them. */

@@ -118,8 +118,9 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 	X(CRASH)                                                                                       \
 	X(STOP)                                                                                        \
 	X(STOP_ALL)                                                                                    \
-	X(RESTART_ALL) X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE)  \
-		X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START)  \
+	X(RESTART_ALL)                                                                                 \
+	X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE)        \
+		X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START)           \
 			X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
@@ -184,6 +185,7 @@ revert_volumes(Site *site)
 		site->cluster = copied_cluster;
 		world.given_up = writes_with(world.given_up, writes_without(history->latest, kept));
 		history->latest = kept;
+		history->promised_index = 0;
 	}
 	copied_cluster = site->cluster;
 	each_member(site, member_start);
@@ -299,7 +301,9 @@ end_with_survivor(Site *site)
 	bool has_chosen = false, has_written = false;
 	Restored restored;
 
-	site->advice[0] = '\0';
+	/* A superseded member gives its advice only once. */
+	if (site->leader != NULL)
+		site->advice[0] = '\0';
 	while (world.now_ns < troubled_ns + notice_s * NS_PER_S && !world.has_failed)
 	{
 		each_member(site, member_start);

@@ -386,6 +386,7 @@ site_destroy(Site *site)
 		member_crash(&site->members[i]);
 	task_kill(&site->seed);
 	site->cluster = (Cluster){.id = 0};
+	site->advice[0] = '\0';
 }
 
 static void

@@ -260,6 +260,7 @@ typedef struct ArchiveView
 	CatalogHistory history; /* the name is "" in a flat archive */
 	bool exists;            /* that directory */
 	bool is_located;        /* and it may be used */
+	uint64_t located_index; /* this member's last one at that time */
 	Lineage lineage;
 	Standing standing;
 	bool is_followed;         /* the record of another directory names it */
@@ -311,6 +312,7 @@ typedef struct Destination
 	ArchiveView *view;
 	const char *file; /* the first one to copy; NULL for a check */
 	uint64_t history_id;
+	uint64_t parent_id;     /* of a forced history */
 	uint64_t sent_index;    /* the entries up to here have left the queue */
 	bool was_claimed;       /* see archive_claim_load() */
 	bool is_same_directory; /* as at that time */

@@ -289,6 +289,28 @@ destination_has_recent_backup(const Destination *place, uint64_t taken_ns, uint6
 		   chain->base.stored_ns <= clock_os.wall_ns(&clock_os);
 }
 
+/*
+ * [archive-11]  After forcing or a choice, the first backup must have the entries that it replaces.
+ * If even the leader lacks them, the volumes were rolled back.
+ */
+static uint64_t
+destination_first_backup_min(const Destination *place, const MemberPosition *own)
+{
+	const ArchiveView *view = place->view;
+	uint64_t index = 0;
+
+	for (uint32_t i = 0; i < view->lineage.count && view->is_located && !view->chain.has_backup;
+		 i++)
+	{
+		const Replaced *entry = &view->lineage.entries[i];
+
+		if (entry->history_id == place->history_id ||
+			(entry->history_id == place->parent_id && entry->sequence == 0))
+			index = Max(index, entry->up_to.index);
+	}
+	return own->is_leader && own->last_index < index ? view->located_index : index;
+}
+
 /* On the data disk, the backup must also leave a reserve free. */
 static bool
 destination_has_space(const Destination *place, uint64_t bytes)
@@ -349,8 +371,14 @@ destination_store_backup(Destination *place, uint64_t index)
 		return destination_fail(place, staging.message);
 	if (destination_has_recent_backup(place, own.stored_ns, index))
 		return place->view->expiry_fails ? destination_expire(place) : SEND_DONE;
-	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
 	place->settings->read_position(&position);
+	/* It is dropped once this member can take a better one. */
+	place->view->pause_ns = place->settings->deposed_ns;
+	if (index < destination_first_backup_min(place, &position))
+		return position.applied.index < destination_first_backup_min(place, &position)
+				   ? SEND_UNDECIDED
+				   : SEND_DONE;
+	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
 	if (chain->read_failures > 0 && !position.is_leader && !destination_is_flat(place))
 		return destination_fail(
 			place, "another member's files are unreadable: check the password and permissions");

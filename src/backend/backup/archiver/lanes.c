@@ -367,6 +367,7 @@ lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
 						 .view = view,
 						 .file = *job->name != '\0' ? job->name : NULL,
 						 .history_id = job->history_id,
+						 .parent_id = archiver->facts.identity.history.parent,
 						 .sent_index = sent_index(&archiver->facts.queue),
 						 .is_held = archiver->hold != ARCHIVE_HOLD_NONE,
 						 .defers = lanes_defer(archiver),

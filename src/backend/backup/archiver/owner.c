@@ -112,6 +112,7 @@ owner_locate(Destination *place, Catalog *catalog)
 {
 	ArchiveView *view = place->view;
 	CatalogHistory *own, found;
+	MemberPosition position;
 	bool was_followed = view->is_followed;
 
 	if (!catalog_read(catalog, &place->storage, place->settings->token))
@@ -133,6 +134,9 @@ owner_locate(Destination *place, Catalog *catalog)
 	if (place->is_held)
 		return view->is_followed && !was_followed ? SEND_UNDECIDED
 												  : owner_check_hold(place, catalog, own);
+	place->settings->read_position(&position);
+	if (!view->is_located)
+		view->located_index = position.last_index;
 	view->is_located = true;
 	return destination_result(place, owner_update_markers(place, catalog));
 }

@@ -413,6 +413,7 @@ check_other_tokens(Archive *archive, CatalogHistory *history)
 {
 	Catalog *catalog = archive->catalog;
 	const CatalogHistory *successor = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
+	const CatalogHistory any_directory = {.id = history->id, .has_record = true};
 
 	if (FAULT(archive_token_hides_child))
 		return RUSD_OK;
@@ -424,10 +425,11 @@ check_other_tokens(Archive *archive, CatalogHistory *history)
 			successor->name,
 			catalog_name_history(successor->sequence, catalog->token, successor->id).name,
 			history->name);
-	for (CatalogHistory *later = history + 1; later < catalog->histories + catalog->history_count;
-		 later++)
+	for (CatalogHistory *later = catalog->histories;
+		 later < catalog->histories + catalog->history_count; later++)
 	{
-		if (later->token == catalog->token || !lineage_follows(catalog, later, history))
+		if (later->token == catalog->token ||
+			!lineage_follows(catalog, later, later->id == history->id ? history : &any_directory))
 			continue;
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST

@@ -205,7 +205,8 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 				lineage_add(lineage, *entry);
 	}
 	for (uint32_t n = 0; n < lineage->count; n++)
-		if (!catalog_put_record(catalog, own, lineage->entries[n]))
+		if ((lineage->entries[n].history_id != 0 || lineage->count == 1) &&
+			!catalog_put_record(catalog, own, lineage->entries[n]))
 			return false;
 	return true;
 }

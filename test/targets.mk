@@ -73,6 +73,7 @@ $(call suite, check-sim-disasters,  $$(SIMULATOR),    $(SIMULATE)::test_disaster
 $(call suite, check-sim-repairs,    $$(SIMULATOR),    $(SIMULATE)::test_repairs)
 $(call suite, check-sim-auto,       $$(SIMULATOR),    $(SIMULATE)::test_auto)
 $(call suite, check-sim-liveness,   $$(SIMULATOR),    $(SIMULATE)::test_liveness)
+$(call suite, check-sim-archive,    $(SIM_PROGRAMS),  $(SIMULATE)::test_archive)
 $(call suite, check-sim-raft,       $(SIM_PROGRAMS),  $(SIMULATE) -k test_raft_core)
 $(call suite, check-sim-wal,        $(SIM_PROGRAMS),  $(SIMULATE)::test_wal_crash)
 $(call suite, check-scenarios,      $(SIM_PROGRAMS),  $(SIMULATE)::test_scenarios)

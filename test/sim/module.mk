@@ -6,6 +6,7 @@
 #	make check-sim-repairs          SEEDS=40 FIRST=1: corruption that members must repair by themselves
 #	make check-sim-auto             SEEDS=500 FIRST=1: --initial-cluster-state=auto with scaling and lost volumes
 #	make check-sim-liveness         SEEDS=500 FIRST=1: progress while faults last
+#	make check-sim-archive          SEEDS=4000 FIRST=1: several clusters and an unreliable bucket
 #	make check-sim-raft             SEEDS=200 FIRST=1: the consensus core alone, also with lost logs
 #	make check-scenarios            named scenarios of the core, told and compared; RECORD=1 writes expected/
 #	make check-mutations-core       each mistake that lies in the core is caught there

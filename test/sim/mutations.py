@@ -41,8 +41,15 @@ def test_by_unit_test(build, name, where):
     assert re.search(r"^ok \d+ - %s$" % test, run(command, ONLY_TEST=test).stdout, re.M)
 
 
+@pytest.mark.parametrize("name, where", [row for row in ROWS if row[1].startswith("archive/")])
+def test_by_archive_simulator(build, name, where):
+    rule = where.partition("/")[2].replace("-", " ")
+    ended = run([build + "-faults/test/sim/archive_simulator", "--fault", name, "--seeds", "20000", "--until", rule])
+    assert ended.returncode == 1 and 'VIOLATION of "%s"' % rule in ended.stdout
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("name, where", [row for row in ROWS if ":" not in row[1] and row[1] != "core"])
+@pytest.mark.parametrize("name, where", [row for row in ROWS if row[1].rpartition("/")[2].isdigit()])
 def test_by_simulator(build, name, where):
     mode, _, seeds = where.rpartition("/")
     ended = run([build + "-faults/test/sim/simulator", "--fault", name, "--seeds", seeds, "--first-failure", "--jobs", "1"] + (["--" + mode] if mode else []))

@@ -60,6 +60,11 @@ def test_drawn_options(simulate, seeds):
     simulate(seeds, *options)
 
 
+@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=500, slow=4000, long=100000))
+def test_archive(build, run_tap, seeds):
+    run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

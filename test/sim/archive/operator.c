@@ -119,9 +119,9 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 	X(STOP)                                                                                        \
 	X(STOP_ALL)                                                                                    \
 	X(RESTART_ALL)                                                                                 \
-	X(WEATHER) X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE)        \
-		X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START)           \
-			X(RECOVER)
+	X(WEATHER)                                                                                     \
+	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE)         \
+		X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
 
@@ -241,7 +241,10 @@ step_on_member(Step step, Site *site, Member *member)
 		each_member(other, member_start);
 	}
 	if (step == STEP_TOKEN)
+	{
 		site->token = tokens[site->token == tokens[0]];
+		site->advice[0] = '\0';
+	}
 	if (step == STEP_START || step == STEP_RESTART_ALL || step == STEP_TOKEN)
 		each_member(site, member_start);
 }

@@ -420,7 +420,9 @@ repair_gap(Archiver *archiver, uint64_t now_ns)
 static void
 on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 {
-	set_hold(archiver, archiver->view.is_replaced ? ARCHIVE_HOLD_SUPERSEDED : ARCHIVE_HOLD_NONE);
+	set_hold(archiver, archiver->view.is_replaced && !FAULT(archive_never_held)
+						   ? ARCHIVE_HOLD_SUPERSEDED
+						   : ARCHIVE_HOLD_NONE);
 	if (!archiver->view.chain.is_own)
 		return;
 	archiver->is_foreign = false;

@@ -412,11 +412,16 @@ static Status
 check_other_tokens(Archive *archive, CatalogHistory *history)
 {
 	Catalog *catalog = archive->catalog;
-	const CatalogHistory *successor = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
+	CatalogHistory *successor = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
 	const CatalogHistory any_directory = {.id = history->id, .has_record = true};
 
 	if (FAULT(archive_token_hides_child))
 		return RUSD_OK;
+	if (successor != NULL && lineage_stand_in(catalog, successor) == NULL)
+		return advise_choice(
+			archive,
+			archive_fail(archive, RUSD_INVALID, "",
+						 "its successor with another --initial-cluster-token has no backup"));
 	if (successor != NULL)
 		return archive_fail(
 			archive, RUSD_INVALID, "",

@@ -208,6 +208,7 @@ catalog_measure(Catalog *catalog, CatalogHistory *history)
 	history->is_measured = true;
 	history->has_files |= listed.last_index != 0 || listed.has_wrapped;
 	history->has_backup = archived_newest_backup(&listed) != NULL;
+	history->was_refused = *listed.refusal != '\0';
 	history->is_chosen = listed.is_chosen;
 	history->end.index = listed.last_index;
 	history->last_file = listed.last_file;

@@ -81,7 +81,7 @@ lineage_stand_in(Catalog *catalog, CatalogHistory *history)
 
 /* ---- the definition ---- */
 
-/* An unreadable end counts as not covered. */
+/* An unreadable end is not covered.  Nor is a history with two branches, by a mere position. */
 static bool
 entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
 {
@@ -93,7 +93,8 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
 	for (; history != NULL;
 		 history = earlier != NULL && earlier->id == history->id ? earlier : NULL)
 	{
-		if (catalog_measure(catalog, history)->end.index > entry->up_to.index)
+		if (catalog_measure(catalog, history)->end.index > entry->up_to.index ||
+			history->was_refused)
 			return false;
 		if (history->end.term == 0 && history->end.index != 0)
 			history->end.term =
@@ -176,10 +177,13 @@ int64_t
 lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 {
 	CatalogHistory *child = lineage_replacer(catalog, parent, BY_OWN_TOKEN | BY_EMPTY);
+	CatalogHistory *source = lineage_stand_in(catalog, parent);
 	const Replaced *entry;
 
-	for (uint32_t at = 0;
-		 child != NULL && (entry = next_entry(catalog, child, parent, &at)) != NULL;)
+	if (child == NULL || source == NULL || !lineage_replaces(catalog, child, source))
+		return 0;
+
+	for (uint32_t at = 0; (entry = next_entry(catalog, child, parent, &at)) != NULL;)
 		if (entry_covers(catalog, entry, parent))
 			return entry->revision;
 	return 0;
@@ -231,7 +235,8 @@ lineage_choose(Storage *storage, const char *name, CatalogHistory *created)
 		CatalogHistory *other = &catalog.histories[i];
 		Replaced entry = {.sequence = other->sequence, .history_id = other->id};
 
-		if (other->token != named.token && other->id != named.id)
+		if ((other->token != named.token || FAULT(archive_choice_is_shallow)) &&
+			other->id != named.id)
 			continue;
 		entry.up_to.index = catalog_measure(&catalog, other)->end.index;
 		good = !catalog.is_incomplete && catalog_put_record(&catalog, created, entry);

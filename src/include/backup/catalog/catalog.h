@@ -25,7 +25,7 @@ typedef struct CatalogHistory
 
 	/* Set by catalog_measure(). */
 	bool is_measured;
-	bool has_files, has_backup, is_chosen;
+	bool has_files, has_backup, is_chosen, was_refused;
 	LogPosition end; /* the term is 0 until it is needed */
 	ArchivedFile last_file;
 	uint64_t stored_ns;

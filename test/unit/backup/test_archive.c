@@ -155,18 +155,23 @@ apply_entry(void *arg, const WalRecordHeader *record)
 	return RUSD_OK;
 }
 
-/* Returns the last entry that is applied, or what is wrong. */
+/* Returns the last entry that is applied, or what is wrong without the advice. */
 static const char *
 replay(Status status)
 {
-	static char text[40];
+	static char text[ARCHIVE_MESSAGE_BYTES];
+	char *advice;
 
 	archive.revision = 10 * (int64_t) archive.index;
 	if (status == RUSD_OK)
 		status = archive_replay(&archive, apply_entry, NULL);
 	(void) snprintf(text, sizeof(text), "%s%" PRId64, status == RUSD_END ? "only " : "",
 					archive.revision / 10);
-	return status == RUSD_OK || status == RUSD_END ? text : archive.message + strlen(folder);
+	if (status != RUSD_OK && status != RUSD_END)
+		(void) snprintf(text, sizeof(text), "%s", archive.message + strlen(folder));
+	if ((advice = strstr(text, "; the last revision")) != NULL)
+		*advice = '\0';
+	return text;
 }
 
 static const char *
@@ -252,6 +257,7 @@ a_missing_part_is_named(void **state)
 	add_part(CLUSTER, 1, 10, 0);
 	add_part(CLUSTER, 21, 30, 0);
 	assert_string_equal(choose(0, newest), ": the WAL part with entries b to 14 is missing");
+	assert_non_null(strstr(archive.message, "--to-revision 100"));
 	assert_string_equal(choose(20, newest), "30");
 	/* Nothing behind the target is needed. */
 	assert_string_equal(choose(0, (RestoreTarget){.revision = 90}), "9");

@@ -11,6 +11,10 @@
 #include "rusd.h"
 
 #include "archive_int.h"
+#include "etcdformat/bolt/schema.h"
+
+/* So many parts before a gap are read, because they may overlap, be corrupt or have no point. */
+#define GAP_PARTS_MAX 8
 
 typedef struct PartReplay
 {
@@ -24,12 +28,61 @@ typedef struct PartReplay
 	uint64_t fault_index; /* the last one of the faulty part */
 } PartReplay;
 
+static Status
+advise_target(Archive *archive, Status status, int64_t revision)
+{
+	size_t length = strlen(archive->message);
+
+	(void) snprintf(archive->message + length, sizeof(archive->message) - length,
+					"; the last revision known to be reachable is %" PRId64
+					": to give up later writes, %s %" PRId64,
+					revision,
+					archive->purpose == PURPOSE_UNATTENDED ? "start with --restore-to-revision"
+														   : "restore with --to-revision",
+					revision);
+	return status;
+}
+
+static Status
+report_missing(Archive *archive, uint64_t reached, uint64_t next, int64_t revision)
+{
+	(void) archive_fail(archive, RUSD_NOT_FOUND, "",
+						"the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
+						reached + 1, next - 1);
+	return advise_target(archive, RUSD_NOT_FOUND, revision);
+}
+
+/* Without a replay, the last point before the first gap has the highest revision that is certain. */
 Status
 archive_report_gap(Archive *archive, uint64_t reached, uint64_t next)
 {
-	return archive_fail(archive, RUSD_NOT_FOUND, "",
-						"the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
-						reached + 1, next - 1);
+	PartCursor cursor = {.archive = archive, .from_index = archive->index + 1};
+	int64_t revision = (int64_t) schema_newest_revision(archive->file);
+	ArchivedFile last[GAP_PARTS_MAX];
+	uint64_t end = archive->index, count = 0;
+	Status status;
+
+	while ((status = part_cursor_next(&cursor)) == RUSD_OK && cursor.part->first_index <= end + 1)
+	{
+		last[count++ % GAP_PARTS_MAX] = *cursor.part;
+		end = Max(end, cursor.part->last_index);
+	}
+	if (status == RUSD_OK)
+	{
+		reached = end;
+		next = cursor.part->first_index;
+	}
+	part_cursor_close(&cursor);
+	for (uint64_t i = 0; i < Min(count, GAP_PARTS_MAX) && status != RUSD_IO; i++)
+	{
+		PartHeader *header;
+
+		status = archive_read_part(archive, &last[i], false, &header);
+		revision = Max(revision, status == RUSD_OK ? header->last_revision : 0);
+		free(header);
+	}
+	/* An outage must not lead to advice that gives up more writes than necessary. */
+	return status == RUSD_IO ? status : report_missing(archive, reached, next, Max(revision, 1));
 }
 
 static Status
@@ -156,10 +209,17 @@ archive_replay(Archive *archive, ArchiveApply *apply, void *arg)
 	if (replay.is_done)
 		return RUSD_OK;
 	if (replay.fault_index > replay.read_index)
-		return fault_raise(&replay.fault, archive);
+	{
+		status = fault_raise(&replay.fault, archive);
+		/* A list of changes continues at a later backup. */
+		return status == RUSD_DAMAGED && archive->purpose != PURPOSE_CHANGES
+				   ? advise_target(archive, status, archive->revision)
+				   : status;
+	}
 	if (replay.read_index < archive->listed.wal_end)
-		return archive_report_gap(archive, replay.read_index,
-								  next_index != 0 ? next_index : archive->listed.wal_end + 1);
+		return report_missing(archive, replay.read_index,
+							  next_index != 0 ? next_index : archive->listed.wal_end + 1,
+							  archive->revision);
 	return archive_has_target(archive) ? RUSD_END : RUSD_OK;
 }
 

@@ -17,8 +17,6 @@
 #include "base/port/fs.h"
 #include "storage_int.h"
 
-#define NAME_BYTES (NAME_MAX + 1)
-
 static bool
 dir_failed(Storage *storage, const char *name)
 {
@@ -31,17 +29,6 @@ dir_path(const Storage *storage, const char *directory, const char *name, char p
 {
 	(void) snprintf(path, PATH_MAX, "%s/%s/%s", storage->path, directory, name);
 	return path;
-}
-
-/* Takes the next line of *names. */
-static bool
-dir_next_name(const char **names, char name[NAME_BYTES])
-{
-	size_t length = strcspn(*names, "\n");
-
-	(void) snprintf(name, NAME_BYTES, "%.*s", (int) length, *names);
-	*names += length + ((*names)[length] == '\n');
-	return length > 0;
 }
 
 /* ---- reading ---- */
@@ -90,7 +77,7 @@ dir_get(Storage *storage, const char *directory, const char *names, uint64_t off
 	char name[NAME_BYTES], path[PATH_MAX];
 	bool good = true;
 
-	while (good && dir_next_name(&names, name))
+	while (good && storage_next_name(&names, name))
 	{
 		int file = open(dir_path(storage, directory, name, path), O_RDONLY | O_CLOEXEC);
 
@@ -109,7 +96,7 @@ dir_download(Storage *storage, const char *directory, const char *names, const c
 {
 	char name[NAME_BYTES], path[PATH_MAX], target[PATH_MAX];
 
-	while (dir_next_name(&names, name))
+	while (storage_next_name(&names, name))
 	{
 		bool exists = realpath(dir_path(storage, directory, name, path), target) != NULL;
 
@@ -203,7 +190,7 @@ dir_put(Storage *storage, const char *directory, const char *names, const char *
 	char name[NAME_BYTES], path[PATH_MAX];
 	PutResult all = PUT_EXISTED;
 
-	while (all != PUT_FAILED && dir_next_name(&names, name))
+	while (all != PUT_FAILED && storage_next_name(&names, name))
 	{
 		PutResult result;
 		int from;
@@ -228,7 +215,7 @@ dir_remove(Storage *storage, const char *directory, const char *names)
 	char name[NAME_BYTES], path[PATH_MAX];
 	bool good = true;
 
-	while (dir_next_name(&names, name))
+	while (storage_next_name(&names, name))
 		if (unlink(dir_path(storage, directory, name, path)) != 0 && errno != ENOENT)
 			good = dir_failed(storage, name);
 	return good;

@@ -10,18 +10,26 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/port/clock.h"
 #include "storage_int.h"
 
 #define RCLONE_ARGUMENTS_MAX 12
 /* Shorter values of credential variables are switches or versions. */
 #define RCLONE_SECRET_MIN 6
+#define RCLONE_DEFAULT_TIMEOUT_S 300
+/* A batch gets time for this rate, which is 1 s per request with eight files at once. */
+#define RCLONE_FILES_PER_S 4
+/* An upload prints nothing, however long it takes. */
+#define RCLONE_NO_TIMEOUT UINT32_MAX
 
 /* The exit status for --error-on-no-transfer. */
 #define RCLONE_NO_TRANSFER 9
@@ -32,8 +40,9 @@ typedef struct Rclone
 {
 	Storage *storage;
 	pid_t pid;
-	int stream; /* connected to its standard output, or to its standard input */
-	int errors; /* a memory file with its standard error */
+	int stream;         /* connected to its standard output, or to its standard input */
+	int errors;         /* a memory file with its standard error */
+	uint32_t timeout_s; /* for its next output, or its exit */
 } Rclone;
 
 /* ---- the process ---- */
@@ -64,6 +73,7 @@ rclone_set_environment(void)
 		{"RCLONE_USE_SERVER_MODTIME", "true", true},
 		{"RCLONE_ASK_PASSWORD", "false", true},
 		{"RCLONE_DRY_RUN", "false", true},
+		{"RCLONE_NO_CHECK_DEST", "false", true},
 		{"TZ", "UTC", true},
 	};
 	/* Debug output has credentials, and progress would be mixed into the data. */
@@ -97,6 +107,8 @@ rclone_exec(const char *program, const char *const *arguments, const int files[3
 	/* [archive-5] */
 	closefrom(STDERR_FILENO + 1);
 	rclone_set_environment();
+	/* The remote may be a local path, and an archive has all values and password hashes. */
+	(void) umask(S_IRWXG | S_IRWXO);
 	(void) execvp(program, argv);
 	(void) dprintf(STDERR_FILENO, "could not run %s (--rclone-program): %s\n", program,
 				   strerror(errno));
@@ -105,14 +117,16 @@ rclone_exec(const char *program, const char *const *arguments, const int files[3
 
 /* Without `input`, the caller writes the standard input to rclone->stream. */
 static bool
-rclone_begin(Rclone *rclone, Storage *storage, const char *const *arguments, const char *input)
+rclone_begin(Rclone *rclone, Storage *storage, const char *const *arguments, const char *input,
+			 uint32_t timeout_s)
 {
 	int given = memfd_create("rclone-input", MFD_CLOEXEC);
 	int own = input != NULL ? 0 : 1;
 	int ends[2] = {-1, -1};
 	pid_t parent = getpid();
 
-	*rclone = (Rclone){storage, -1, -1, memfd_create("rclone-errors", MFD_CLOEXEC)};
+	*rclone = (Rclone){storage, -1, -1, memfd_create("rclone-errors", MFD_CLOEXEC),
+					   timeout_s != 0 ? timeout_s : RCLONE_DEFAULT_TIMEOUT_S};
 	if (given >= 0 && rclone->errors >= 0 &&
 		(input == NULL || storage_write_to(&given, (const uint8_t *) input, strlen(input))) &&
 		lseek(given, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0)
@@ -134,6 +148,38 @@ rclone_begin(Rclone *rclone, Storage *storage, const char *const *arguments, con
 	if (rclone->pid < 0 && rclone->errors >= 0)
 		close(rclone->errors);
 	return rclone->pid > 0;
+}
+
+/* A StorageSource for the standard output, which ends when rclone has exited. */
+static ssize_t
+rclone_read(void *arg, uint8_t *data, size_t capacity)
+{
+	Rclone *rclone = arg;
+	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + rclone->timeout_s * UINT64_C(1000000000);
+	struct pollfd output = {.fd = rclone->stream, .events = POLLIN};
+
+	do
+	{
+		siginfo_t ended = {0};
+		ssize_t got;
+
+		if (poll(&output, 1, 1000) <= 0)
+			continue;
+		got = storage_read_from(&rclone->stream, data, capacity);
+		if (got != 0 ||
+			waitid(P_PID, (id_t) rclone->pid, &ended, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+			ended.si_pid != 0)
+			return got;
+		(void) poll(NULL, 0, 2);
+	} while (clock_os.monotonic_ns(&clock_os) < end_ns);
+	errno = ETIME;
+	return -1;
+}
+
+static ssize_t
+rclone_read_text(void *rclone, char *text, size_t capacity)
+{
+	return rclone_read(rclone, (uint8_t *) text, capacity);
 }
 
 /* ---- error messages ---- */
@@ -208,6 +254,9 @@ rclone_end(Rclone *rclone, int error)
 	error = ended < 0 ? errno : error;
 	if (WIFEXITED(wait_status) ? wait_status != 0 : error == 0)
 		rclone_take_message(rclone, wait_status);
+	else if (error == ETIME)
+		(void) storage_fail(rclone->storage, "rclone has not responded for %" PRIu32 " seconds",
+							rclone->timeout_s);
 	else if (error != 0)
 		(void) storage_fail(rclone->storage, "the transfer was abandoned: %s", strerror(error));
 	close(rclone->errors);
@@ -224,14 +273,14 @@ rclone_discard(void *arg, const uint8_t *data, size_t length)
 }
 
 static int
-rclone_run(Storage *storage, const char *const *arguments, const char *input, StorageSink *sink,
-		   void *arg)
+rclone_run(Storage *storage, const char *const *arguments, const char *input, uint32_t timeout_s,
+		   StorageSink *sink, void *arg)
 {
 	Rclone rclone;
 
-	if (!rclone_begin(&rclone, storage, arguments, input))
+	if (!rclone_begin(&rclone, storage, arguments, input, timeout_s))
 		return -1;
-	if (storage_pump(storage_read_from, &rclone.stream, sink, arg, UINT64_MAX) < 0)
+	if (storage_pump(rclone_read, &rclone, sink, arg, UINT64_MAX) < 0)
 		return rclone_end(&rclone, errno != 0 ? errno : ECANCELED);
 	return rclone_end(&rclone, 0);
 }
@@ -292,9 +341,9 @@ rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *vis
 	FILE *lines;
 	int error;
 
-	if (!rclone_begin(&rclone, storage, streams ? streamed : plain, ""))
+	if (!rclone_begin(&rclone, storage, streams ? streamed : plain, "", storage->timeout_s))
 		return -1;
-	lines = fdopen(fcntl(rclone.stream, F_DUPFD_CLOEXEC, 0), "r");
+	lines = fopencookie(&rclone, "r", (cookie_io_functions_t){.read = rclone_read_text});
 	if (lines == NULL)
 		return rclone_end(&rclone, ENOMEM);
 	for (error = 0; error == 0 && fgets(line, sizeof(line), lines) != NULL;)
@@ -308,7 +357,7 @@ rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *vis
 			end++;
 		count += *end == '\0';
 	}
-	error = ferror(lines) ? EIO : error;
+	error = ferror(lines) ? errno : error;
 	(void) fclose(lines);
 	return rclone_end(&rclone, error) == 0 ? count : -1;
 }
@@ -332,7 +381,7 @@ rclone_check_password(Storage *storage)
 	status = rclone_run(storage,
 						(const char *[]){"backend", "encode", "--",
 										 rclone_path(storage, "", "", root), "name", NULL},
-						"", rclone_discard, NULL);
+						"", storage->timeout_s, rclone_discard, NULL);
 	if (status != 0)
 		return status > 0;
 	(void) snprintf(root, sizeof(root), "%.*s,directory_name_encryption=false:", length, path);
@@ -368,7 +417,20 @@ rclone_get(Storage *storage, const char *directory, const char *names, uint64_t 
 	return rclone_run(storage,
 					  (const char *[]){"cat", RCLONE_NAMED, start, length, "--",
 									   rclone_path(storage, directory, "", path), NULL},
-					  names, sink, arg) == 0;
+					  names, storage->timeout_s, sink, arg) == 0;
+}
+
+/* rclone 1.60 deadlocks if the lookups of more than 16 named files fail. */
+static uint32_t
+rclone_batch_timeout(const Storage *storage, const char *names)
+{
+	char name[NAME_BYTES];
+	uint32_t count = 0;
+
+	while (storage_next_name(&names, name))
+		count++;
+	return (storage->timeout_s != 0 ? storage->timeout_s : RCLONE_DEFAULT_TIMEOUT_S) +
+		   count / RCLONE_FILES_PER_S;
 }
 
 static bool
@@ -382,26 +444,77 @@ rclone_download(Storage *storage, const char *directory, const char *names, cons
 									   "--retries=3", "--",
 									   rclone_path(storage, directory, "", from),
 									   rclone_local_path(local, to), NULL},
-					  names, rclone_discard, NULL) == 0;
+					  names, rclone_batch_timeout(storage, names), rclone_discard, NULL) == 0;
+}
+
+/* Unlike "copyto", "copy" honours --immutable in all versions. */
+static int
+rclone_copy(Storage *storage, const char *from, const char *to, const char *names,
+			bool only_compares)
+{
+	return rclone_run(
+		storage,
+		(const char *[]){"copy", RCLONE_NAMED, only_compares ? "--immutable" : "--ignore-times",
+						 "--checksum", only_compares ? "--dry-run" : "--dry-run=false",
+						 "--error-on-no-transfer", "--", from, to, NULL},
+		names, RCLONE_NO_TIMEOUT, rclone_discard, NULL);
+}
+
+/*
+ * If its source is a directory, rclone takes a failed lookup for an absent file, and overwrites it.
+ * If it is one file, rclone reports the failure, but may ignore --immutable, so a dry run compares.
+ */
+static PutResult
+rclone_create(Storage *storage, const char *from, const char *to, const char *name)
+{
+	char file[PATH_MAX + NAME_MAX + 1];
+	int status;
+
+	(void) snprintf(file, sizeof(file), "%s/%s", from, name);
+	status = rclone_run(storage,
+						(const char *[]){"copy", "--immutable", "--ignore-existing",
+										 "--error-on-no-transfer", "--", file, to, NULL},
+						"", RCLONE_NO_TIMEOUT, rclone_discard, NULL);
+	if (status != RCLONE_NO_TRANSFER)
+		return status == 0 ? PUT_STORED : PUT_FAILED;
+	status = rclone_copy(storage, from, to, name, true);
+	if (status == 0)
+		(void) storage_fail(storage, "%s exists, but could not be compared", name);
+	return status == RCLONE_NO_TRANSFER ? PUT_EXISTED : PUT_FAILED;
 }
 
 static PutResult
 rclone_put(Storage *storage, const char *directory, const char *names, const char *local,
 		   bool replaces)
 {
-	char from[PATH_MAX], to[PATH_MAX];
-	/* Unlike "copyto", "copy" honours --immutable in all versions. */
-	int status =
-		rclone_run(storage,
-				   (const char *[]){"copy", RCLONE_NAMED,
-									replaces ? "--ignore-times" : "--immutable", "--checksum",
-									"--error-on-no-transfer", "--", rclone_local_path(local, from),
-									rclone_path(storage, directory, "", to), NULL},
-				   names, rclone_discard, NULL);
+	char from[PATH_MAX], to[PATH_MAX], name[NAME_BYTES];
+	PutResult all = PUT_EXISTED;
+	int count = 0, status = 0;
 
-	if (status == RCLONE_NO_TRANSFER && !replaces)
-		return PUT_EXISTED;
-	return status == 0 ? PUT_STORED : PUT_FAILED;
+	/* rclone would skip a missing source as if it had been stored. */
+	for (const char *rest = names; storage_next_name(&rest, name); count++)
+	{
+		(void) snprintf(from, sizeof(from), "%s/%s", local, name);
+		if (access(from, F_OK) != 0)
+		{
+			(void) storage_fail(storage, "%s: %s", from, strerror(errno));
+			return PUT_FAILED;
+		}
+	}
+	(void) rclone_local_path(local, from);
+	(void) rclone_path(storage, directory, "", to);
+	if (replaces)
+		return rclone_copy(storage, from, to, names, false) == 0 ? PUT_STORED : PUT_FAILED;
+	/* Another member has usually stored all of a batch. */
+	if (count > 1 && (status = rclone_copy(storage, from, to, names, true)) != 0)
+		return status == RCLONE_NO_TRANSFER ? PUT_EXISTED : PUT_FAILED;
+	while (all != PUT_FAILED && storage_next_name(&names, name))
+	{
+		PutResult result = rclone_create(storage, from, to, name);
+
+		all = result == PUT_EXISTED ? all : result;
+	}
+	return all;
 }
 
 /* The caller ignores SIGPIPE, unless the file is empty. */
@@ -410,14 +523,15 @@ rclone_put_stream(Storage *storage, const char *directory, const char *name, uin
 				  StorageSource *source, void *arg)
 {
 	char path[PATH_MAX], size[32];
+	const char *const arguments[] = {"rcat", size, "--",
+									 rclone_path(storage, directory, name, path), NULL};
 	Rclone rclone;
 
 	/* Without a size, a small file is sent with the checksum that S3 Object Lock requires. */
 	(void) snprintf(size, sizeof(size), "--size=%" PRId64, bytes == 0 ? -1 : (int64_t) bytes);
-	return rclone_begin(&rclone, storage,
-						(const char *[]){"rcat", size, "--",
-										 rclone_path(storage, directory, name, path), NULL},
-						NULL) &&
+	if (bytes == 0)
+		return rclone_run(storage, arguments, "", storage->timeout_s, rclone_discard, NULL) == 0;
+	return rclone_begin(&rclone, storage, arguments, NULL, RCLONE_NO_TIMEOUT) &&
 		   rclone_end(&rclone, storage_fill(rclone.stream, bytes, source, arg) ? 0 : errno) == 0;
 }
 
@@ -429,7 +543,7 @@ rclone_remove(Storage *storage, const char *directory, const char *names)
 	return rclone_run(storage,
 					  (const char *[]){"delete", RCLONE_NAMED, "--",
 									   rclone_path(storage, directory, "", path), NULL},
-					  names, rclone_discard, NULL) == 0;
+					  names, rclone_batch_timeout(storage, names), rclone_discard, NULL) == 0;
 }
 
 Storage

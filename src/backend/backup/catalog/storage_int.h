@@ -9,6 +9,8 @@
 
 #include "backup/catalog/storage.h"
 
+#define NAME_BYTES (NAME_MAX + 1)
+
 typedef struct StorageOps
 {
 	bool (*list)(Storage *storage, const char *directory, StorageVisitor *visit, void *arg);
@@ -25,6 +27,8 @@ typedef struct StorageOps
 
 /* Sets the message, and returns false. */
 extern bool storage_fail(Storage *storage, const char *format, ...) printf_like(2, 3);
+/* Takes the next line of *names. */
+extern bool storage_next_name(const char **names, char name[NAME_BYTES]);
 /* A StorageSource whose argument points to a file descriptor. */
 extern ssize_t storage_read_from(void *file, uint8_t *data, size_t capacity);
 /* Moves up to `limit` bytes.  Returns their number, or -1 with errno. */

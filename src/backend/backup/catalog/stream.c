@@ -22,6 +22,16 @@ storage_fail(Storage *storage, const char *format, ...)
 	return false;
 }
 
+bool
+storage_next_name(const char **names, char name[NAME_BYTES])
+{
+	size_t length = strcspn(*names, "\n");
+
+	(void) snprintf(name, NAME_BYTES, "%.*s", (int) length, *names);
+	*names += length + ((*names)[length] == '\n');
+	return length > 0;
+}
+
 ssize_t
 storage_read_from(void *file, uint8_t *data, size_t capacity)
 {

@@ -18,7 +18,7 @@ typedef struct Storage
 	const char *path;
 	const char *program; /* rclone; NULL for a directory */
 	uint64_t writer_id;  /* makes this writer's temporary names unique */
-	uint32_t timeout_s;  /* ends a silent rclone that reads, or stores an empty file; 0 means 300 */
+	uint32_t timeout_s;  /* ends a silent rclone, unless it uploads data; 0 means 300 */
 	bool skips_details;  /* a listing may omit the size and time of parts, if that is cheaper */
 	char message[400];
 } Storage;
@@ -71,7 +71,10 @@ extern bool storage_download(Storage *storage, const char *directory, const char
 /* A StorageSink whose argument points to a file descriptor. */
 extern bool storage_write_to(void *file, const uint8_t *data, size_t length);
 
-/* Copies files of a local directory.  Without `replaces`, it fails if a different one exists. */
+/*
+ * Copies files of a local directory.  Without `replaces`, it stores them in order, and fails at one
+ * that differs from an existing file, or whose lookup fails.  Lookup and upload are not atomic.
+ */
 extern PutResult storage_put(Storage *storage, const char *directory, const char *names,
 							 const char *local, bool replaces);
 /* Creates or replaces a file, whose source must yield `bytes`. */

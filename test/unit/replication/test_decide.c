@@ -290,6 +290,8 @@ follow_advice(StartFacts *f, StartDecision d)
 		f->archive = ARCHIVE_WATCHED;
 	else if (d.reason == REASON_SIGN_BEFORE_RESTORE)
 	{
+		/* A source that still has its data would renew the sign. */
+		REQUIRE(strstr(advice[d.reason], "set-aside") != NULL);
 		f->has_unnamed_sign = false;
 		f->peers[1].sign = f->peers[2].sign = SIGN_NONE;
 	}

@@ -91,7 +91,7 @@ START_REASON(FORBIDDEN, "forbidden", REFUSE, "`--allow-bootstrap=false`, and not
 	"check that its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all members are lost")
 START_REASON(SIGN_BEFORE_RESTORE, "sign-before-restore", BLOCK, "One of the next two, with `--restore-from-archive`",
 	HAS_NO_DATA "but has seen an earlier cluster that may be ahead of the archive: <member> has connected to it or responded",
-	"start that cluster and rejoin it; if it is lost, stop this member, and remove its file earlier-cluster")
+	"start that cluster and rejoin it; if its majority is lost for good, run rusdctl force-new-cluster on a survivor, even a read replica; to restore the archive instead, stop all survivors and run rusdctl set-aside there, then stop this member, and remove its file earlier-cluster")
 START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has shown data",
 	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster, before any member remove, and rejoin it" OR_BOOTSTRAP)
 START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is unknown or silent; if listed, for 10 s",

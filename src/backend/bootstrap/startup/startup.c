@@ -38,7 +38,9 @@
 #include "replication/history/awaited.h"
 #include "replication/membership/force.h"
 #include "replication/membership/olddata.h"
+#include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
+#include "storage/store/store.h"
 #include "storage/wal/state.h"
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -289,13 +291,73 @@ settle_orders(void)
 				 LOG_ERRNO(-result));
 }
 
+/* There is no pager process yet. */
 static Status
-force_new_cluster(Shm *shm, char *message, size_t message_size)
+startup_read_page(PageAccess *access)
 {
-	uint32_t removed;
-	Status status = node_force_single(shm, my_fs, force_flag_is_stale(shm->recovered), &removed,
-									  message, message_size);
+	(void) pager_step(access->arg);
+	return RUSD_OK;
+}
 
+/* Finds the history ID that the store will have after the whole WAL is applied. */
+static Status
+read_history_id(Shm *shm, uint64_t *id)
+{
+	const NodeRecovered *found = shm->recovered;
+	PageAccess access = {
+		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = startup_read_page};
+	RootHistory stored = {0};
+	Pager *pager = NULL;
+	Snapshot snapshot;
+	Status status = checkpoint_mark_stored(shm, my_fs);
+
+	if (status == RUSD_OK)
+		status = pager_create(shm, my_fs, tree_page_is_sane, &pager);
+	access.arg = pager;
+	if (status == RUSD_OK && (status = snapshot_pin(&access, &snapshot)) == RUSD_OK)
+	{
+		status = store_read_history(&snapshot, &stored);
+		snapshot_unpin(&snapshot);
+	}
+	pager_destroy(pager);
+	*id = found->forked_id != 0 ? found->forked_id : stored.id != 0 ? stored.id : found->started_id;
+	return status;
+}
+
+/* The flag is the override for a refusal of rusdctl force-new-cluster, so this only warns. */
+static void
+compare_with_archive(Shm *shm, ArchivedEnd *archived_end)
+{
+	LogPosition last = {term_untagged(shm->recovered->last_term), shm->recovered->last_index},
+				end = {0};
+	uint64_t history_id;
+
+	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
+		return;
+	if (read_history_id(shm, &history_id) == RUSD_OK)
+		(void) archived_end(history_id, &end);
+	else
+		log_warn("could not check whether the archive has later writes than this member",
+				 LOG_TEXT("error", "the store is unreadable"));
+	if (logpos_lacks(last, end))
+		log_warn("the archive has later writes than this member, and --force-new-cluster continues "
+				 "without them: to keep them, stop this member, and restore the archive "
+				 "(doc/disaster-recovery.md)",
+				 LOG_ID("history-id", history_id), LOG_UNSIGNED("last-index", last.index));
+}
+
+static Status
+force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t message_size)
+{
+	const NodeRecovered *found = shm->recovered;
+	bool is_stale = force_flag_is_stale(found);
+	uint32_t removed;
+	Status status;
+
+	/* Some single members always have the flag, which then changes nothing. */
+	if (!is_stale && found->configuration.member_count + found->change_count > 1)
+		compare_with_archive(shm, archived_end);
+	status = node_force_single(shm, my_fs, is_stale, &removed, message, message_size);
 	if (status == RUSD_OK && removed > 0)
 		log_warn("forced a new single-member cluster: remove --force-new-cluster before the next "
 				 "startup",
@@ -416,7 +478,8 @@ failure_text(Status status)
 }
 
 does_not_return void
-startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
+startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler,
+			 ArchivedEnd *archived_end)
 {
 	StartupOrders own = *given;
 	const StartupOrders *orders = &own;
@@ -439,7 +502,7 @@ startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler)
 		status = apply_force_request(shm, orders->is_uncompared, message, sizeof(message));
 	/* After a crash of the running node its cluster may have new members. */
 	else if (status == RUSD_OK && config.force_new_cluster && !is_after_crash)
-		status = force_new_cluster(shm, message, sizeof(message));
+		status = force_new_cluster(shm, archived_end, message, sizeof(message));
 	else if (status == RUSD_OK && config_gate("InitialCorruptCheck") && !is_after_crash &&
 			 !shm_data_is_corrupt(shm))
 		status = check_data(shm, message, sizeof(message));

@@ -114,6 +114,30 @@ take_change(Recovery *recovery, const WalBatchHeader *batch, const WalRecordHead
 	return RUSD_OK;
 }
 
+/* A fork is committed when it is written, so only a start can be voided. */
+static void
+take_history(NodeRecovered *result, const WalRecordHeader *record)
+{
+	EntryHistory entry;
+
+	if (record->index <= result->started_index)
+		result->started_index = result->started_id = 0;
+	if (record->kind != ENTRY_HISTORY)
+		return;
+	result->history_index = record->index;
+	if (record->index <= result->applied_index ||
+		record->length < sizeof(EntryHeader) + sizeof(entry))
+		return;
+	memcpy(&entry, (const uint8_t *) (record + 1) + sizeof(EntryHeader), sizeof(entry));
+	if (entry.action == HISTORY_FORK)
+		result->forked_id = entry.value;
+	else if (entry.action == HISTORY_START && result->started_index == 0)
+	{
+		result->started_index = record->index;
+		result->started_id = entry.value;
+	}
+}
+
 static Status
 recovery_on_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalRecordHeader *record)
 {
@@ -124,8 +148,7 @@ recovery_on_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalRec
 	recovery->has_entries = true;
 	if (record->index <= scanner->last_index)
 		result->last_regression = batch->position;
-	if (record->kind == ENTRY_HISTORY)
-		result->history_index = record->index;
+	take_history(result, record);
 	if (record->index > result->applied_index && result->replay_position == 0)
 		result->replay_position = batch->position;
 	drop_voided_ends(recovery, record->index);

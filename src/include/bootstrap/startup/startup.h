@@ -83,12 +83,15 @@ typedef struct StartupOrders
 struct ArchiveRequest;
 struct ArchiveReply;
 typedef void ArchiveHandler(const struct ArchiveRequest *request, struct ArchiveReply *reply);
+/* Likewise: recover_archived_end(). */
+struct LogPosition;
+typedef bool ArchivedEnd(uint64_t history_id, struct LogPosition *end);
 
 /*
  * The startup process.  Makes a new member, or recovers the one in the data directory, and puts the
  * result into shared memory.  Exits with 0 if the node can start, and with EXIT_STOP if it cannot.
  */
 does_not_return extern void startup_main(Shm *shm, const StartupOrders *given,
-										 ArchiveHandler *handler);
+										 ArchiveHandler *handler, ArchivedEnd *archived_end);
 
 #endif /* STARTUP_STARTUP_H */

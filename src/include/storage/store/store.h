@@ -157,6 +157,8 @@ typedef struct StoreTime
  * minute with changes, back to the compacted revision.
  */
 extern Status store_find_time(const Snapshot *snapshot, uint64_t wall_ms, StoreTime *found);
+/* Leaves *history unchanged if the store has none yet. */
+extern Status store_read_history(const Snapshot *snapshot, RootHistory *history);
 /* Returns the version of the cluster, for example "3.7.0".  It is "" while it is undecided. */
 extern Status store_cluster_version(const Snapshot *snapshot, char *buffer, size_t size);
 

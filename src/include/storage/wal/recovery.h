@@ -36,6 +36,9 @@ typedef struct NodeRecovered
 	uint64_t last_index;
 	uint64_t last_term;
 	uint64_t history_index;  /* of the last ENTRY_HISTORY that recovery has seen, or 0 */
+	uint64_t started_index;  /* of the first HISTORY_START after the checkpoint, or 0 */
+	uint64_t started_id;     /* its history ID */
+	uint64_t forked_id;      /* that of the last HISTORY_FORK after the checkpoint, or 0 */
 	uint64_t awaited_origin; /* see history/awaited.h; 0: none */
 	/* The end of the last batch whose entries are all committed. */
 	uint64_t commit_position;

@@ -175,21 +175,26 @@ lineage_set_provisional(Store *store, uint64_t id)
 }
 
 Status
+store_read_history(const Snapshot *snapshot, RootHistory *history)
+{
+	TreeHint hint = {0};
+	TreeCell cell;
+	Status status = system_find(snapshot, LINEAGE_RECORD, (Bytes){0}, &cell);
+
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	if (cell.value_length != sizeof(*history))
+		return RUSD_DAMAGED;
+	return tree_read_value(snapshot->access, &cell, 0, history, sizeof(*history), &hint);
+}
+
+Status
 lineage_load(Store *store)
 {
 	Snapshot snapshot;
-	TreeHint hint = {0};
-	TreeCell cell;
-	Status status;
 
 	store_building(store, &snapshot);
-	status = system_find(&snapshot, LINEAGE_RECORD, (Bytes){0}, &cell);
-	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
-	if (cell.value_length != sizeof(store->lineage))
-		return RUSD_DAMAGED;
-	return tree_read_value(snapshot.access, &cell, 0, &store->lineage, sizeof(store->lineage),
-						   &hint);
+	return store_read_history(&snapshot, &store->lineage);
 }
 
 /* ==== version ==== */

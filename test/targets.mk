@@ -9,7 +9,7 @@ build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)
 # Debian's Python has the gRPC modules.
 PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
-server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
+server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
 world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build)
 large-programs: all $(BUILD)/test/bench/load

@@ -15,6 +15,9 @@ $(BUILD)/test/cluster/tls_pem: $(BUILD)/test/cluster/tls_pem.o $(BUILD)/librusd.
 $(BUILD)/restore_with: $(BUILD)/test/cluster/restore_with.o $(BUILD)/librusd.a $(LINKING)
 	$(call link_program,$(SERVER_LIBS))
 
+$(BUILD)/storage_call: $(BUILD)/test/cluster/storage_call.o $(BUILD)/librusd.a $(LINKING)
+	$(call link_program,$(SERVER_LIBS))
+
 # rusd's resolver as a program.
 $(BUILD)/resolve_probe: $(addprefix $(BUILD)/,test/cluster/resolve_probe.o test/unit/fixtures/check_failed.o src/backend/base/port/clock.o $(RESOLVE_OBJS))
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(CARES_LIBS)

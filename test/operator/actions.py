@@ -21,7 +21,7 @@ from bucket import REMOTE, files_in
 from copies import INTACT, ROTTEN, writes_in
 from machine import STARTED, Machine, Volume, Witness, encoded
 from node import PATIENCE
-from world import ARCHIVE_TIMEOUT_S, Follower, World
+from world import ARCHIVE_TIMEOUT_S, TARGET_FLAGS, Follower, Mark, World
 
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
@@ -45,6 +45,8 @@ class Operator:
         if re.search("archive|audit|outlast|lifecycle|schedule", step) and "archive" not in world.setup:
             return
         if verb in ("stage", "key", "choose") and not world.bucket:
+            return
+        if verb in ("mark", "target") and "auto-restore" not in world.setup:
             return
         if "witness" in verb and "witness" not in world.setup:
             return
@@ -152,6 +154,7 @@ class Operator:
         """It takes effect at the next start."""
         machine.environment = {name: value for name, value in machine.environment.items() if name != "LD_PRELOAD"}
         if kind != "right":
+            self.world.has_wrong_clock = True
             library = machine.environment["LD_PRELOAD"] = os.path.join(self.world.scratch, kind + ".so")
             if not os.path.exists(library):
                 subprocess.run(["cc", "-shared", "-fPIC", "-DOFFSET_S=%d" % CLOCK_OFFSETS_S[kind], "-o", library, Path(__file__).with_name("wrongclock.c")], check=True)
@@ -468,6 +471,23 @@ class Operator:
         done = self.world.ctl([], "snapshot", "choose", *self.world.bucket.flags, directory)
         self.world.note_archive_change()
         return done.returncode == 0
+
+    def mark(self) -> None:
+        """Notes the revision and time of an archived state.  A target includes its whole second, so the next write must come later."""
+        world = self.world
+        for machine in [m for m in self.audit() if m in world.production and all(other.key == "right" for other in world.production)][:1]:
+            store, history, second = machine.store(), machine.history(), int(time.time())
+            if store and history and (revision := max(item.revision for item in store.values())) <= machine.archived_revision():
+                flags = {"restore-to-revision": str(revision), "restore-to-time": time.strftime("%FT%TZ", time.gmtime(second))}
+                world.mark = Mark(flags, revision, set(store), history)
+                world.watch(lambda second=second: time.time() > second + 1)
+
+    def target(self, kind: str, value: str | None = None) -> None:
+        """Sets the "revision" or "time" of the mark as the recovery target, or "none".  It takes effect at the next start."""
+        flag = "restore-to-" + kind
+        value = value or self.world.mark and self.world.mark.flags.get(flag)
+        for machine in self.world.production:
+            machine.settings = {name: old for name, old in machine.settings.items() if name not in TARGET_FLAGS} | ({flag: value} if value else {})
 
     def schedule(self, length: str) -> None:
         """It takes effect at the next start."""

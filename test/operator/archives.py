@@ -13,12 +13,13 @@ from dataclasses import dataclass
 
 from bucket import KEYS, REMOTE, files_in
 from copies import value_of
-from invariants import Ack, Violation
+from invariants import RESTORE_MESSAGE, Ack, Violation
 from machine import Keyspace, Machine
 from node import PATIENCE, SLOW_DISK
 from world import ARCHIVE_TIMEOUT_S, World
 
 POLL_SECONDS = 0.5
+SEVERAL_CURRENT = "several histories are current"
 # From "What counts as archived" in doc/backup.md.
 BUCKET_CHECK_TIMEOUTS = 12
 BUCKET_NOTICE_CHECKS, DIRECTORY_NOTICE_CHECKS = 5, 2
@@ -117,6 +118,11 @@ def note_proof(world: World, claim: Claim) -> None:
     if not world.bucket or claim.machine.key != "right":
         return
     world.in_bucket = {int(key[2:]) for key in claim.keys if key.startswith(b"w/")}
+    if all(machine.key == "right" for machine in world.production):
+        world.owed = world.in_bucket
+    if mark := world.mark:
+        mark.is_passed |= claim.history == mark.history and claim.revision > mark.revision
+        mark.spent |= {flag for flag, volume in mark.used.items() if volume.history == claim.history}
     world.owners.add(claim.history)
     running = {machine.volume.history for machine in world.running()}
     if None not in running and not world.bucket.offline.exists() and all(machine.key == "right" for machine in world.production):
@@ -146,6 +152,7 @@ def check_claims(world: World) -> list[Machine]:
         return world.archive_of(machine), machine.key
 
     proven: list[Machine] = []
+    has_rival = False
     pending = [m for m in [*world.running(), world.staging] if m.is_running and m.program == world.server]
     while pending:
         group = [machine for machine in pending if source(machine) == source(pending[0])]
@@ -159,6 +166,9 @@ def check_claims(world: World) -> list[Machine]:
         doubted = []
         for claim, fault in zip(claims, faults(world, copy, group[0].key, claims)):
             text = "%s reports revision %d as archived, but %s" % (claim.machine.name, claim.revision, fault)
+            # A replaced history becomes current again without a new directory.
+            if fault and SEVERAL_CURRENT in fault and not has_rival:
+                world.changed_at, has_rival = time.monotonic(), True
             if not fault:
                 proven.append(claim.machine)
                 note_proof(world, claim)
@@ -193,8 +203,10 @@ def check_catches_up(world: World, ack: Ack) -> None:
 
 def check_not_usurped(world: World, owners: list[Machine]) -> None:
     """`owners` were archiving when staging started, and nothing has happened to them."""
-    if world.staging.archived_revision() and any(machine.is_leader() and machine.key == "right" for machine in owners):
-        raise Violation("usurped", "staging has become the newest history of a bucket whose owner is running", True)
+    staging = world.staging
+    has_restored = "archive-remote" in staging.settings and any(RESTORE_MESSAGE in line for line in staging.recent_log())
+    if (has_restored or staging.archived_revision()) and any(machine.is_leader() and machine.key == "right" for machine in owners):
+        raise Violation("usurped", "staging has restored, or reports as its own, a bucket whose owner is running", True)
 
 
 # ---- retention ----

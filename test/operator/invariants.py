@@ -16,11 +16,12 @@ from dataclasses import dataclass
 from copies import value_of, writes_in
 from machine import RECOVERED, Item, Machine
 from node import CRASH
-from world import Sign, World, Write
+from world import TARGET_FLAGS, Sign, World, Write
 
 BOOTSTRAP_MESSAGE = '"starting a new cluster"'
 ARCHIVED = r"^[\w-]+\.(part|db)$"
 RESTORE_MESSAGE = '"restored the archive"'
+RESTORE_BUMP = 10**12
 HOLD_SECONDS = 8                # after this long, a starting member no longer waits for its bucket
 
 
@@ -72,6 +73,27 @@ def serving_peers(world: World, machine: Machine) -> set[Machine]:
             peer.url in peer.members() and peer.history() == machine.volume.history and peer.store() is not None}
 
 
+def applicable_target(world: World, machine: Machine) -> int | None:
+    """The revision at which its restore must stop, if that is certain."""
+    mark = world.mark
+    flag = mark and mark.is_certain and mark.flag_of(machine)
+    return mark.revision if flag and not mark.used and (flag == "restore-to-revision" or not world.has_wrong_clock) else None
+
+
+def note_restore(world: World, machine: Machine, archived: set[int]) -> None:
+    """Records what an automatic restore must have yielded.  `archived` was restorable when the machine started."""
+    mark, volume = world.mark, machine.volume
+    flag = mark and mark.flag_of(machine)
+    if not TARGET_FLAGS & machine.running_settings.keys() or flag and mark.is_certain and flag in mark.spent:
+        volume.owed = archived & world.owed
+        return
+    volume.target = applicable_target(world, machine)
+    volume.owed, world.owed = mark.writes if volume.target else set(), set()
+    world.given_up |= {number for number in world.acknowledged if number not in volume.owed}
+    if flag:
+        mark.used[flag] = volume
+
+
 def observe(world: World) -> None:
     """Attributes bootstraps and new histories.  It runs before each step, while their causes are still known."""
     histories = {m: m.history() for m in world.running() if not m.is_etcd}
@@ -87,6 +109,7 @@ def observe(world: World) -> None:
             del world.launch_signs[machine]
             machine.volume.may_fork |= not any(s.peer and s.peer.is_running and s.peer.launched_at < machine.launched_at for s in signs)
             world.has_overridden = True
+            note_restore(world, machine, {number for sign in signs if not sign.peer for number in sign.writes})
             world.note("    %s has restored the archive" % machine.name)
     for history in histories.values():
         if history and history not in world.is_expected:
@@ -197,6 +220,7 @@ def write_everywhere(world: World) -> list[Ack]:
         check_closed(world, ack.machine)
         check_content(world, ack)
         check_not_empty(world, ack)
+        check_restore_point(world, ack)
     for check, (first, second) in itertools.product((check_not_captured, check_not_split), itertools.permutations(ours, 2)):
         if first.number not in second.store and second.number not in first.store:
             check(world, first, second)
@@ -228,6 +252,19 @@ def check_not_empty(world: World, ack: Ack) -> None:
         for sign, writes in (ack.machine.volume.signs or {}).items():
             if writes.isdisjoint(ack.store):
                 raise Violation("empty", "%s bootstrapped an empty cluster and reports ok, although %s" % (ack.machine.name, sign), "archive" not in sign)
+
+
+def check_restore_point(world: World, ack: Ack) -> None:
+    name, volume = ack.machine.name, ack.machine.volume
+    absent = sorted(volume.owed - ack.store.keys())
+    if volume.target:
+        later = sorted(number for number, item in ack.store.items() if volume.target < item.revision < volume.target + RESTORE_BUMP)
+        if absent or later:
+            raise Violation("off-target", "%s was to restore revision %d, but lacks the writes %s and has %s" % (name, volume.target, absent, later))
+        world.note("    %s has restored exactly revision %d" % (name, volume.target))
+    elif absent:
+        raise Violation("passed-over", "the automatic restore on %s lacks the archived writes %s, which nobody gave up" % (name, absent))
+    volume.owed, volume.target = set(), None
 
 
 def check_not_captured(world: World, first: Ack, second: Ack) -> None:

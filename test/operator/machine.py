@@ -43,6 +43,8 @@ class Volume:
     signs: dict[str, set[int]] | None = None    # if it bootstrapped despite signs of an earlier cluster: the writes behind each
     may_only_join: bool = False             # it bootstrapped with --allow-bootstrap=false, as a late founder may
     peers: set[str] = field(default_factory=set)    # the peer URLs in its member list at its last write
+    owed: set[int] = field(default_factory=set)     # the writes that its automatic restore had to reach
+    target: int | None = None               # the revision at which that restore had to stop
 
 
 @dataclass

@@ -138,6 +138,18 @@ class Mutant:
         if self.is_server and self.member.parent.name == "staging":
             self.filter_listings("/;alive-/d")
 
+    def target_ignored(self) -> None:
+        self.drop("--restore-to-")
+
+    def used_target_applies_again(self) -> None:
+        """A later start names the revision of a plan's first mark in place of its time."""
+        if any(word.startswith("--restore-to-time") for word in self.argv):
+            used = self.member.parent.with_suffix(".used")
+            if used.exists():
+                self.drop("--restore-to-time")
+                self.argv.append("--restore-to-revision=3")
+            used.touch()
+
     def choice_does_nothing(self) -> None:
         if "choose" in self.argv:
             sys.exit(0)

@@ -210,6 +210,12 @@ class Procedures:
     def lose_everything(self) -> list[str]:
         return [*self.lose(self.members), *self.come_back()]
 
+    def restore_to_target(self) -> list[str]:
+        """The target may be forgotten until the volumes are lost again."""
+        empty = self.chooser.choice([self.halt(self.members) + each("set-aside", self.members), self.lose(self.members)])
+        afterwards = self.chooser.choice([[], ["target none"], ["audit", *self.lose_everything()], ["target none", *self.lose_everything()]])
+        return ["mark", "write", "audit", *empty, "target " + self.chooser.choice(["revision", "time"]), *self.come_back(), "write", *afterwards]
+
     def mounts_return(self) -> list[str]:
         return [*each("unmount", self.members), *self.come_back(), self.chooser.choice(["audit", "audit", "write"]),
                 *each("remount", self.members), *each("start", self.shuffled())]
@@ -312,6 +318,7 @@ def generate_for_archive(chooser: random.Random, has_rclone: bool) -> Plan:
         names += ["second_cluster", "second_cluster", "second_cluster_during_outage", "mounts_return"] + ["wrong_key"] * 5 * (kind == "crypt")
         if chooser.random() < 0.8:
             setup["auto-restore"] = "yes"
+            names += ["restore_to_target"] * 4
     procedures, mistake_rate = Procedures(chooser, setup), chooser.choice([0, 0, 0.1])
     recover = "recover " + ",".join(procedures.members)
     steps = ["audit"]

@@ -102,10 +102,31 @@ def take_over(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def choose_newest(operator: Operator, machine: Machine, message: str) -> None:
-    """No member has data, and the bucket has rival histories."""
-    if backups := [name for name in operator.world.bucket.files() if name.endswith(".db")]:
-        operator.choose(os.path.dirname(max(backups)))
+    """No member has data, and the message lists the bucket's rival histories."""
+    if named := re.findall(r"\b[0-9a-f]{8}(?:-[0-9a-f]{8,})+", message):
+        operator.choose(max(named))
         advice.restart(operator, machine)
+        operator.settle()
+
+
+def retarget(operator: Operator, kind: str, value: str | None = None) -> None:
+    operator.target(kind, value)
+    for member in operator.world.running():
+        advice.restart(operator, member)
+    operator.settle()
+
+
+def stop_before_gap(operator: Operator, machine: Machine, message: str) -> None:
+    """Only if the operator has made the gap."""
+    if operator.world.has_broken_archive:
+        retarget(operator, "revision", re.search(r"--restore-to-revision (\d+)", message)[1])
+
+
+def drop_target(operator: Operator, machine: Machine, message: str) -> None:
+    world = operator.world
+    if "could not restore" in message and invariants.applicable_target(world, machine) and world.mark.is_passed and not world.has_short_window:
+        raise invariants.Violation("off-target", "%s refuses a target that the archive has: %s" % (machine.name, message))
+    retarget(operator, "none")
 
 
 def forget_earlier_cluster(operator: Operator, machine: Machine, message: str) -> None:
@@ -146,7 +167,9 @@ REMEDIES: list[tuple[str, advice.Remedy]] = [
     (r"--take-over-etcd", take_over),
     (r"--force-new-cluster is still set", advice.unflag),
     (r"rusdctl snapshot choose\)", advice.choose),
-    (r"ran at the same time|began at the same time", choose_newest),
+    (r"ran at the same time|another --initial-cluster-token.*snapshot choose|" + archives.SEVERAL_CURRENT, choose_newest),
+    (r"--restore-to-revision \d", stop_before_gap),
+    (r"(drop|remove) the target|old enough|or a recovery target", drop_target),
     (r"remove its file earlier-cluster", forget_earlier_cluster),
     (r"--name|--initial-cluster(-token)?\b(?!-)|--members-file|does not respond|initial cluster", correct_flags),
     (r"volume", mount_volume),

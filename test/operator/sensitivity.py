@@ -40,6 +40,8 @@ ROWS = [
     ("unrestorable", "reverted_volume_drops_uploads", BUCKET + REVERT + "audit"),
     ("rolled-back", "returning_volume_ignores_successor", BUCKET + "audit; unmount m1; start m1; settle; audit; remount m1; start m1"),
     ("usurped", "restore_ignores_owner", BUCKET + "stage empty"),
+    ("off-target", "target_ignored", BUCKET + "mark; audit; wipe m1; target revision; start m1; settle; write"),
+    ("passed-over", "used_target_applies_again", BUCKET + "mark; audit; wipe m1; target time; start m1; settle; audit; wipe m1; start m1; settle; write"),
     ("unprotected", "choice_does_nothing", BUCKET + REVERT + "recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),

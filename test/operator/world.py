@@ -10,7 +10,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from bucket import REMOTE, Bucket
@@ -24,6 +24,7 @@ EXIT_USAGE = 128
 ELECTION_TIMEOUT_MS = 300
 SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that does not recover
 ARCHIVE_TIMEOUT_S = 1
+TARGET_FLAGS = {"restore-to-revision", "restore-to-time"}
 
 T = TypeVar("T")
 
@@ -41,6 +42,22 @@ class Write:
     machine: Machine
     history: str | None
     revision: int
+
+
+@dataclass
+class Mark:
+    """An archived state to which a recovery target can return."""
+    flags: dict[str, str]       # each way to name it
+    revision: int
+    writes: set[int]
+    history: str
+    is_certain: bool = True     # the archive has had no outside change since
+    is_passed: bool = False     # a later write was seen to restore
+    used: dict[str, Volume] = field(default_factory=dict)   # by flag: the seed that has restored with it
+    spent: set[str] = field(default_factory=set)            # the flags whose restored cluster was seen to archive
+
+    def flag_of(self, machine: Machine) -> str | None:
+        return next((flag for flag, value in self.flags.items() if machine.running_settings.get(flag) == value), None)
 
 
 class World:
@@ -81,6 +98,9 @@ class World:
         self.changed_at: float | None = None                # the last outside change to an archive
         self.directories: set[str] = set()                  # of the bucket, at the last check
         self.in_bucket: set[int] = set()                    # the writes that it was last seen to restore
+        self.owed: set[int] = set()                         # those that no choice or target may have given up since
+        self.mark: Mark | None = None
+        self.has_wrong_clock = False
         self.owners: set[str] = set()                       # the histories that it was seen to restore
         self.superseded: set[str] = set()                   # those that were stopped while it restored another
         self.has_short_window = False                       # retention may have deleted files
@@ -155,7 +175,9 @@ class World:
 
     def note_archive_change(self) -> None:
         self.changed_at = time.monotonic()
-        self.owners, self.superseded = set(), set()
+        self.owners, self.superseded, self.owed = set(), set(), set()
+        if self.mark:
+            self.mark.is_certain = False
 
     def forget_archived(self) -> None:
         """The archive may no longer show what it had."""

@@ -1,4 +1,4 @@
-"""What a member reports as archived restores, and an archive has one live owner.  One test mounts a tmpfs, so needs root.
+"""What a member reports as archived restores, and descent decides which history is current.  One test mounts a tmpfs, so needs root.
 
 test/cluster/archive_owner.py
 """
@@ -14,6 +14,7 @@ import pytest
 import recovery
 from archive import QUICK, Archive, restored
 from archiving import keys_of, put, reports
+from auto import waits
 from disk_full import tmpfs
 from node import PATIENCE, Client, Node, wait_until
 from recovery import RESTORE, content, started
@@ -125,12 +126,12 @@ def test_superseded_data_returns(site, count, has_backup):
 
 
 def test_bucket_stops_no_cluster(site):
-    """It hangs at the start, and later shows a successor."""
+    """It hangs at the start, and later shows a rival."""
     pods = started(site)
     pods.seed.stop()
     pods.hold(".")
     pods.begin(1)
-    (pods.archive / ("00000002" + pods.histories()[0].name[8:-16] + "1" * 16)).mkdir()
+    shutil.copytree(pods.histories()[0], pods.archive / ("00000002" + pods.histories()[0].name[8:-16] + "1" * 16))
     pods.hold()
     raises(pods.seed, "archive-failing")
     pods.put(b"key-1")
@@ -148,10 +149,19 @@ def test_cluster_with_data_gets_the_same_flags(site):
     other.seed.flags.remove("--archive-remote=")
     other.begin(1)
     raises(other.seed, "archive-stopped")
-    other.put(b"key-other")
+    other.save(b"key-other")
+    raises(original.seed, "archive-failing")
+    original.seed.stop()
+    original.begin(1)
     other.seed.stop()
-    original.save(b"key-original")
-    assert original.come_back()[0] == [b"key-original"]
+    revision = original.save(b"key-original")
+    original.lose_all()
+    original.launch(original.seed)
+    waits(original.seed, "%s (revision %d, " % (original.histories()[0].name, revision))
+    assert "several histories are current" in original.offline("restore", "--data-dir=%s" % (original.top / "restored")).stderr
+    choose(original, original.histories()[0])
+    original.settle()
+    assert original.state()[0] == [b"key-original"]
 
 
 @pytest.mark.parametrize("pattern", ["*", "*/*.db", "*/*.part"])
@@ -345,21 +355,117 @@ exec """ % (staging, staging))
     pods.seed.stop(signal.SIGKILL)
 
 
-@pytest.mark.parametrize("is_copy", [False, True], ids=["survivor", "copy"])
-def test_forced_member(site, is_copy):
-    """The wait for the previous owner would outlast the test."""
+@pytest.mark.parametrize("is_behind", [False, True], ids=["survivor", "stale-copy"])
+def test_forced_member(site, is_behind):
     pods = started(site, count=2)
     archived(pods.seed, pods.put(b"key"))
     copy_volumes(pods)
-    if is_copy:
-        revert_volumes(pods)
-    pods.seed.flags += ["--force-new-cluster", "--archive-timeout=1m"]
+    if is_behind:
+        pods.begin(2)
+        pods.save(b"key-later")
+    revert_volumes(pods)
+    pods.seed.flags.append("--force-new-cluster")
     pods.launch(pods.seed)
-    if is_copy:
-        raises(pods.seed, "archive-behind")
-        assert len(pods.histories()) == 1
+    pods.backed_up(2)
+    if is_behind:
+        raises(pods.seed, "archive-stopped")
     else:
-        pods.backed_up(2)
+        archived(pods.seed, 2)
+
+
+def restore_by_hand(pods, *source):
+    peer = "http://127.0.0.1:%d" % pods.seed.routed
+    subprocess.run([pods.program, "snapshot", "restore", *source, "--data-dir", pods.seed.data, "--name", pods.seed.name,
+                    "--initial-advertise-peer-urls", peer, "--initial-cluster=%s=%s" % (pods.seed.name, peer),
+                    "--initial-cluster-token=restored"], check=True)
+
+
+def test_idle_original_outlives_its_clone(site, top):
+    original = started(site)
+    archived(original.seed, original.put(b"key"))
+    parts = original.files(".part", 0)
+    clone = site(1)
+    restore_by_hand(clone, *clone.remote)
+    clone.begin(1)
+    wait_until(lambda: original.files(".part", 0) != parts, "the original archives a further entry", every=0.1)
+    raises(clone.seed, "archive-stopped")
+    original.seed.stop()
+    original.begin(1)
+    original.put(b"key-later")
+
+
+def test_snapshot_file_names_its_history(site, top):
+    """The bucket then loses the record."""
+    pods = started(site)
+    archived(pods.seed, pods.put(b"key"))
+    pods.seed.stop()
+    subprocess.run([pods.program, "snapshot", "save", "--data-dir", pods.seed.data, top / "saved.db"], check=True)
+    pods.lose_all()
+    restore_by_hand(pods, top / "saved.db")
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-later"))
+    pods.seed.stop()
+    record, = pods.archive.glob("lineage-2-*")
+    record.unlink()
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-last"))
+    assert record.exists()
+
+
+def test_token_is_changed_back(site):
+    pods = started(site, RESTORE)
+    pods.save(b"key-early")
+    pods.lose_all()
+    restore_by_hand(pods, *pods.remote)
+    pods.seed.flags.append("--initial-cluster-token=restored")
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-later"))
+    pods.seed.stop()
+    pods.seed.flags.pop()
+    pods.begin(1)
+    raises(pods.seed, "archive-failing")
+    pods.lose_all()
+    pods.launch(pods.seed)
+    first, second = pods.histories()
+    moved = second.with_name(second.name[:8] + first.name[8:-16] + second.name[-16:])
+    waits(pods.seed, moved.name + " to move it")
+    choose(pods, moved)
+    pods.settle()
+    assert pods.state()[0] == [b"key-early", b"key-later"]
+
+
+def test_parts_pass_a_hung_check(site):
+    pods = started(site)
+    archived(pods.seed, pods.put(b"key-1"))
+    pods.hold("^lsf")
+    calls = len(pods.calls())
+    wait_until(lambda: any(call.startswith("lsf") for call in pods.calls()[calls:]), "a check hangs", every=0.1)
+    archived(pods.seed, pods.put(b"key-2"))
+    pods.hold()
+
+
+def test_refused_deletions_are_reported(site, top):
+    (top / "locked").touch()
+    (top / "rclone").write_text((top / "rclone").read_text().replace("exec ", 'test "$1" = delete -a -e %s/locked && exit 1\nexec ' % top))
+    pods = started(site, "--backup-interval=1s", "--backup-keep=1")
+    wait_until(lambda: pods.put(b"tick") and has(pods.seed, "archive-failing"), "the expiry fails", every=0.5)
+    (top / "locked").unlink()
+    reports(pods.seed)
+
+
+def test_encrypted_archive_is_not_empty(site, top):
+    (top / "archive" / "README").touch()
+    (top / "archive" / "lost+found").mkdir()
+    password = subprocess.check_output(["rclone", "obscure", "secret"], text=True).strip()
+    pods = site(1, RESTORE)
+    for option in "filename_encoding=base32", "filename_encoding=base64", "filename_encoding=base32768", "filename_encryption=obfuscate":
+        remote = ":crypt,remote=%s,password=%s,%s:00000001-%016x-%016x" % (pods.archive, password, option, 1, 2)
+        subprocess.run(["rclone", "mkdir", remote], check=True)
+        pods.launch(pods.seed)
+        waits(pods.seed, "look encrypted")
+        pods.seed.stop()
+        subprocess.run(["rclone", "rmdir", remote], check=True)
+    pods.begin(1)
 
 
 def test_chosen_survivor_may_be_forced(site):

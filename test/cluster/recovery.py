@@ -48,7 +48,8 @@ class Site(Pods):
         return (self.top / "calls").read_text().splitlines()
 
     def histories(self):
-        return sorted(path for path in self.archive.iterdir() if path.is_dir())
+        """Leaves out those that were lost before their first backup."""
+        return sorted(path for path in self.archive.iterdir() if path.is_dir() and os.listdir(path) != ["lineage"])
 
     def files(self, suffix, history=-1):
         return sorted(path for path in self.histories()[history].glob("*" + suffix) if is_complete(path))
@@ -410,7 +411,7 @@ def test_copy_next_to_its_original(site):
     original.save(b"key-2")
     original.lose_all()
     original.launch(original.seed)
-    waits(original.seed, "another cluster ran at the same time")
+    waits(original.seed, "several histories are current")
     original.histories()[1].rename(original.top / "unwanted")
     original.settle()
     assert original.state()[0] == [b"key-1", b"key-2"]

@@ -206,13 +206,21 @@ make_part(Member *member)
 {
 	const Cluster *cluster = &member->site->cluster;
 	Volume *volume = &member->volume;
-	uint64_t first = Max(volume->next_index, 1), last = first;
+	uint64_t first = Max(volume->next_index, 1), last = 0, weight = 0;
+	bool coalesces = lanes_coalesce(&member->archiver);
 
-	while (last < volume->last_index && cluster->log[last].kind != ENTRY_POINT)
-		last++;
-	if (last > volume->last_index ||
-		(cluster->log[last].kind != ENTRY_POINT && member->stop_ns == 0) ||
-		!stage(member, file_part(cluster, first, last), 0))
+	for (uint64_t index = first; index <= volume->last_index; index++)
+	{
+		weight += cluster->log[index].weight;
+		if (cluster->log[index].kind != ENTRY_POINT &&
+			(member->stop_ns == 0 || index < volume->last_index))
+			continue;
+		last = index;
+		if (weight >= 8 * MIB || (!coalesces && !member->is_overdue))
+			break;
+	}
+	member->is_overdue = last != 0 && coalesces && weight < 8 * MIB && member->stop_ns == 0;
+	if (last == 0 || member->is_overdue || !stage(member, file_part(cluster, first, last), 0))
 		return false;
 	volume->next_index = last + 1;
 	scan_queue(member);

@@ -127,6 +127,7 @@ struct Member
 	Site *site;
 	Volume volume;
 	bool is_up;
+	bool is_overdue; /* see parts_coalesce() */
 	uint64_t started_ns, stop_ns, wake_ns;
 	uint64_t located_ns; /* since when it may use its directory, or 0 */
 	uint64_t idle_ns;    /* History.active_ns at its start */

@@ -222,6 +222,27 @@ a_stop_ends_the_part(void **state)
 	parts_destroy(parts);
 }
 
+static void
+small_parts_are_coalesced(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	ArchiveQueue waiting;
+	Parts *parts;
+
+	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
+	begin_parts(node, &parts);
+	parts_coalesce(parts, true);
+	assert_int_equal(write_and_archive(node, parts, 2), RUSD_OK);
+	assert_int_equal(end_of_parts(pair->disks[0]), 1);
+	parts_coalesce(parts, false);
+	assert_int_equal(make_all(node, parts), RUSD_OK);
+	assert_int_equal(end_of_parts(pair->disks[0]), node->index + 1);
+	assert_int_equal(archive_queue_scan(node->fs, &waiting), RUSD_OK);
+	assert_int_equal(waiting.files, 1);
+	parts_destroy(parts);
+}
+
 /* 64 MB may take ten minutes and 640 s. */
 static void
 a_copy_that_hangs_is_given_up(void **state)
@@ -260,7 +281,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(parts_hold_what_is_committed),  TEST(no_entry_is_lost_by_a_crash),
 		TEST(what_was_copied_is_removed),    TEST(a_stop_ends_the_part),
-		TEST(a_copy_that_hangs_is_given_up),
+		TEST(a_copy_that_hangs_is_given_up), TEST(small_parts_are_coalesced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -141,6 +141,7 @@ make_parts(void)
 	if (archiver_now_ns() < process.parts_at_ns ||
 		(archiver.schedule.taking_ns != 0 && archiver.facts.queue.part_count > 0))
 		return false;
+	parts_coalesce(process.parts, lanes_coalesce(&archiver));
 	status = parts_step(process.parts, &finished);
 	process.part_fails = status != RUSD_OK && status != RUSD_AGAIN;
 	if (process.part_fails)
@@ -409,6 +410,7 @@ make_last_parts(uint64_t end_ns)
 {
 	int empty = 0;
 
+	parts_coalesce(process.parts, lanes_coalesce(&archiver));
 	while (empty < IDLE_STEPS_AT_END && archiver_now_ns() < end_ns)
 	{
 		bool finished;

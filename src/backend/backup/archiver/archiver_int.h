@@ -104,6 +104,8 @@ extern Status parts_step(Parts *parts, bool *finished);
  * none.
  */
 extern uint64_t parts_unmarked(const Parts *parts);
+/* While this is set, a small part continues past its end. */
+extern void parts_coalesce(Parts *parts, bool coalesces);
 /* Ends the current part early. */
 extern Status parts_finish(Parts *parts);
 /* Were entries skipped since the previous call, because the WAL no longer had them? */

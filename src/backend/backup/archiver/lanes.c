@@ -18,6 +18,8 @@
 #define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
 /* A follower lets the leader store a part first. */
 #define FOLLOWER_DELAY_NS (2 * NS_PER_S)
+/* More than a follower stages during that delay. */
+#define COALESCE_AFTER_PARTS 4
 /* A copy takes no further part beyond this size, and a follower defers no more. */
 #define BATCH_BYTES (UINT64_C(64) << 20)
 /* The first pause between backups that replace lost files. */
@@ -170,6 +172,14 @@ lanes_defer(const Archiver *archiver)
 {
 	return is_remote_follower(archiver) && archiver->view.is_shared &&
 		   !schedule_is_pending(&archiver->schedule);
+}
+
+/* Parts are uploaded one by one, so a backlog of small ones could grow for ever. */
+bool
+lanes_coalesce(const Archiver *archiver)
+{
+	return archiver->settings.kind->saves_requests && !lanes_defer(archiver) &&
+		   archiver->facts.queue.part_count >= COALESCE_AFTER_PARTS;
 }
 
 static uint32_t

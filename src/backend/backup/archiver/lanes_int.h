@@ -92,6 +92,7 @@ extern bool lanes_await_result(const Archiver *archiver, Lane lane);
 /* `view` is NULL if the child was killed.  After SEND_DONE, the caller dequeues the job's files. */
 extern void lanes_finish(Archiver *archiver, Lane lane, SendResult result, const ArchiveView *view);
 extern bool lanes_defer(const Archiver *archiver);
+extern bool lanes_coalesce(const Archiver *archiver);
 extern bool lanes_need_backup(const Archiver *archiver);
 /* At shutdown, each lane gets one more attempt, for as long as lanes_can_drain() is true. */
 extern void lanes_begin_drain(Archiver *archiver);

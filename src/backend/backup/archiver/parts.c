@@ -29,6 +29,8 @@
 #define STEP_BYTES (4 * 1024 * 1024)
 /* A part usually ends earlier, at a POINT, but a leader that does not archive proposes none. */
 #define PART_BYTES_MAX (UINT64_C(64) * 1024 * 1024)
+/* See parts_coalesce().  It is below the size at which the leader ends a part. */
+#define COALESCED_BYTES (8 * 1024 * 1024)
 
 struct Parts
 {
@@ -46,6 +48,8 @@ struct Parts
 	uint64_t unmarked_term; /* term of the entry with the index `unmarked` */
 	/* Entries were skipped.  Cleared by parts_take_gap(). */
 	bool has_gap;
+	bool coalesces;
+	bool is_overdue; /* the part has passed a point that ends it */
 };
 
 static void
@@ -55,6 +59,7 @@ begin_part(Parts *parts)
 
 	part_begin(&parts->header, parts->shm->recovered->cluster_id);
 	parts->length = 0;
+	parts->is_overdue = false;
 	parts->end = sizeof(PartHeader);
 	index = parts->header.first_index != 0 ? parts->header.first_index : parts->next_index;
 	if (index != 0)
@@ -258,6 +263,12 @@ copy_record(Parts *parts, const WalRecord *record)
 	return wal_reader_is_intact(parts->reader) ? RUSD_OK : RUSD_AGAIN;
 }
 
+void
+parts_coalesce(Parts *parts, bool coalesces)
+{
+	parts->coalesces = coalesces;
+}
+
 uint64_t
 parts_unmarked(const Parts *parts)
 {
@@ -284,6 +295,8 @@ add_record(Parts *parts, bool *ends)
 	*ends = parts->header.records_bytes >= PART_BYTES_MAX ||
 			(record->kind == ENTRY_POINT &&
 			 ((const EntryPoint *) (const void *) (payload + sizeof(EntryHeader)))->ends_part != 0);
+	parts->is_overdue |= *ends;
+	*ends &= !parts->coalesces || parts->header.records_bytes >= COALESCED_BYTES;
 	parts->length += wal_record_bytes(record->length);
 	return parts->length >= WRITE_BYTES ? flush_buffer(parts) : RUSD_OK;
 }
@@ -319,7 +332,7 @@ parts_step(Parts *parts, bool *finished)
 	uint64_t limit = positions_committed(parts->shm->positions);
 	uint64_t compacted = atomic_load(&parts->shm->segments->compacted);
 	uint64_t consumed = 0;
-	bool ends = false;
+	bool ends = parts->is_overdue && !parts->coalesces;
 	Status status;
 
 	/* Installing a Raft snapshot invalidates the WAL before `log_begin`. */

@@ -22,6 +22,7 @@ from world import World
 
 ATTEMPTS = 3                    # of each remedy for each machine: it may work only after another one
 NO_LEADER = "etcdserver: no leader"
+DIRECTORY = r"\d{8}-[0-9a-f]{16}-[0-9a-f]{16}"
 
 
 def has_data(machine: Machine) -> bool:
@@ -103,7 +104,7 @@ def take_over(operator: Operator, machine: Machine, message: str) -> None:
 
 def choose_newest(operator: Operator, machine: Machine, message: str) -> None:
     """No member has data, and the message lists the bucket's rival histories."""
-    if named := re.findall(r"\b[0-9a-f]{8}(?:-[0-9a-f]{8,})+", message):
+    if named := re.findall(DIRECTORY, message.partition("snapshot choose")[2]) or re.findall(DIRECTORY, message):
         operator.choose(max(named))
         advice.restart(operator, machine)
         operator.settle()
@@ -167,7 +168,7 @@ REMEDIES: list[tuple[str, advice.Remedy]] = [
     (r"--take-over-etcd", take_over),
     (r"--force-new-cluster is still set", advice.unflag),
     (r"rusdctl snapshot choose\)", advice.choose),
-    (r"ran at the same time|another --initial-cluster-token.*snapshot choose|" + archives.SEVERAL_CURRENT, choose_newest),
+    (r"ran at the same time|another --initial-cluster-token.*snapshot choose|give up all other writes", choose_newest),
     (r"--restore-to-revision \d", stop_before_gap),
     (r"(drop|remove) the target|old enough|or a recovery target", drop_target),
     (r"remove its file earlier-cluster", forget_earlier_cluster),

@@ -211,5 +211,5 @@ def test_forcing_reads_the_archive(site, flag, how):  # noqa: F811
     assert warnings() == []
     reset("current")
     for path in [*pods.archive.rglob("*.part"), *pods.archive.rglob("*.db")]:
-        path.write_bytes(b"")
+        path.write_bytes(bytes(path.stat().st_size))
     assert warnings() == [unread]

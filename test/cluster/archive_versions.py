@@ -56,6 +56,10 @@ def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
     save("rolled-back")
     node.stop()
     start(program)
+    # The earlier release has not recorded what its restore replaces.
+    advice = wait_until(lambda: [line for line in node.log() if "two clusters" in line], "both histories are current", every=0.2)
+    shell.run("rusdctl snapshot choose --archive-remote %s %s" % (REMOTE, json.loads(advice[-1])["directory"]))
+    wait_until(lambda: node.metrics()["rusd_archive_revision"], "the choice is noticed", every=0.2)
     save("upgraded-in-place")
     restore(program)
     del kept[1:]

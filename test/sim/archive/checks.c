@@ -57,6 +57,21 @@ archived_writes(uint64_t history_id, const char *token)
 	return all;
 }
 
+Writes
+backed_up_writes(uint64_t history_id)
+{
+	Writes all = {{0}};
+
+	for (const Object *backup = world.bucket.items;
+		 backup < world.bucket.items + world.bucket.count; backup++)
+		for (uint32_t i = 0; i < world.bucket.count && is_in(backup, history_id, NULL) &&
+							 strstr(backup->name, ".db") != NULL;
+			 i++)
+			if (strcmp(world.bucket.items[i].directory, backup->directory) == 0)
+				all = writes_with(all, world.bucket.items[i].state);
+	return all;
+}
+
 bool
 has_promise(const char *token)
 {
@@ -114,7 +129,7 @@ check_automatic_restore(const char *token)
 	if (restored.status != RUSD_OK)
 		return;
 	for (uint64_t id = restored.history_id + 1; id <= world.history_count; id++)
-		if (!restored.has_warned && descends_from(id, restored.history_id))
+		if (!restored.has_warned && world.histories[id].parent == restored.history_id)
 			owed = writes_with(owed, archived_writes(id, NULL));
 	if (!writes_cover(writes_with(restored.state, world.given_up), owed))
 		violation("no write is passed over", "the token %s restores history %" PRIx64, token,
@@ -171,6 +186,9 @@ check_member(Member *member, ArchiveHold previous)
 		member->located_ns = 0;
 	else if (member->located_ns == 0)
 		member->located_ns = world.now_ns;
+	/* A part that ends early has writes after its last point. */
+	while (point.index > 0 && cluster->log[point.index].revision > point.revision)
+		point.index--;
 	if (point.index == 0 || order < 0 || (order == 0 && point.index <= history->promised_index))
 		return;
 	if (point.revision != cluster->log[point.index].revision)

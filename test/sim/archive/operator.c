@@ -47,9 +47,9 @@ choose(const char *directory)
 	}
 	give_up_all_but(created.id, world.histories[created.id].latest, NULL);
 	world.histories[created.id].chosen_ns = world.now_ns;
-	/* The chosen members have yet to archive what only a descendant had. */
-	world.given_up = writes_with(world.given_up, writes_without(archived_writes(0, NULL),
-																archived_writes(created.id, NULL)));
+	/* The chosen members have yet to archive what their directories cannot restore. */
+	world.given_up = writes_with(
+		world.given_up, writes_without(archived_writes(0, NULL), backed_up_writes(created.id)));
 }
 
 /* ---- restores ---- */
@@ -120,8 +120,9 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 	X(STOP_ALL)                                                                                    \
 	X(RESTART_ALL)                                                                                 \
 	X(WEATHER)                                                                                     \
-	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE)         \
-		X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
+	X(BOOTSTRAP)                                                                                   \
+	X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET)   \
+		X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
 

@@ -308,7 +308,8 @@ destination_first_backup_min(const Destination *place, const MemberPosition *own
 			(entry->history_id == place->parent_id && entry->sequence == 0))
 			index = Max(index, entry->up_to.index);
 	}
-	return own->is_leader && own->last_index < index ? view->located_index : index;
+	return own->is_leader && own->last_index < index ? Min(view->located_index, own->last_index)
+													 : index;
 }
 
 /* On the data disk, the backup must also leave a reserve free. */

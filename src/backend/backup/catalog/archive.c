@@ -495,6 +495,29 @@ adopt_pending_target(Archive *archive, CatalogHistory *history)
 	archive->warn(archive->message);
 }
 
+/* Returns RUSD_END if `parent` may stand in for a chosen directory that has no backup. */
+static Status
+pass_chosen_directory(Archive *archive, CatalogHistory *parent, bool was_chosen_again,
+					  uint64_t *last_index)
+{
+	const CatalogHistory *source = lineage_stand_in(archive->catalog, parent);
+
+	if (archive->listed.wal_end == 0)
+		return RUSD_END;
+	(void) archive_fail(archive, RUSD_OK, "",
+						NOT_LATEST "this directory has WAL parts but no backup");
+	if (was_chosen_again)
+		archive->warn(archive->message);
+	/* After a rollback, the same indexes stand for other entries. */
+	else if (source != NULL && source->was_refused &&
+			 source->end.index >= archive->listed.wal_end &&
+			 archive_doubt(archive, RUSD_NOT_FOUND) != RUSD_OK)
+		return RUSD_NOT_FOUND;
+	else
+		*last_index = archive->listed.wal_end;
+	return RUSD_END;
+}
+
 /* Walks up the ancestors.  Sets *last_index to the end of a directory for which another stands in. */
 static Status
 open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *last_index)
@@ -519,7 +542,7 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *la
 		note_replaced(archive, history, listed->last_index);
 		status = RUSD_END;
 		if (listed->is_chosen && archived_newest_backup(listed) == NULL)
-			*last_index = was_chosen ? *last_index : listed->wal_end;
+			status = pass_chosen_directory(archive, parent, was_chosen, last_index);
 		else if (listed->count > 0)
 		{
 			status = try_history(archive);

@@ -196,7 +196,10 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 {
 	const Replaced *entry;
 
-	/* Inherited entries outlast the removal of the directories in between. */
+	/*
+	 * Inherited entries outlast the removal of the directories in between.  What a rival has
+	 * recorded about this history is not inherited, because a choice has overruled it.
+	 */
 	for (uint32_t i = catalog->history_count; i > 0; i--)
 	{
 		const CatalogHistory *other = &catalog->histories[i - 1];
@@ -205,7 +208,8 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 		for (uint32_t n = 0; n < lineage->count && other->sequence < own->sequence; n++)
 			inherits |= entry_names(&lineage->entries[n], other);
 		for (uint32_t at = 0; inherits && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
-			if (entry->history_id != 0 || lineage->count == 0)
+			if (entry->history_id == 0 ? lineage->count == 0
+									   : entry->history_id != own->id || other->id == own->id)
 				lineage_add(lineage, *entry);
 	}
 	for (uint32_t n = 0; n < lineage->count; n++)

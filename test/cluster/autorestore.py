@@ -233,6 +233,7 @@ def replicate(primary, standby, key):
 def test_standby_stays_a_standby(site, primary, is_in_backup):
     standby = started(site, RESTORE)
     replicate(primary, standby, "key-1")
+    standby.login = primary.login
     if is_in_backup:
         back_up(standby)
     standby.lose_all()
@@ -243,7 +244,6 @@ def test_standby_stays_a_standby(site, primary, is_in_backup):
 
     replicate(primary, standby, "key-2")
     standby.must("follow", "--switch", "--lost")
-    standby.login = primary.login
     revision = standby.save(b"key-3")
     keys, header = standby.come_back()
     assert keys == [b"key-1", b"key-2", b"key-3"] and header.revision == revision + BUMP

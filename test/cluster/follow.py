@@ -375,11 +375,11 @@ def restore(tools: Tools, node: Node, *words: str, file: str = "saved.db") -> No
     node.start()
 
 
-def is_refused(tools: Tools, command: Running, old: Node, new: Node, why: str) -> None:
+def is_refused(tools: Tools, command: Running, old: Node, new: Node, why: str, *login: str) -> None:
     """The running command stops, and so do a new one and a switch."""
     said = [(command.ended(), " ".join(command.complaints))]
     for switch in ([], ["--switch", "--skip-hash-check"]):
-        done = tools.run([new], *tools.words([old], new.directory), *switch)
+        done = tools.run([new], *tools.words([old], new.directory), *switch, *login)
         said.append((done.returncode, done.stderr))
     for status, text in said:
         check(status == 1 and why in text and "set-aside" in text and "--switch --lost" in text, "%s: status %d, %s" % (why, status, text))
@@ -431,8 +431,8 @@ def test_authentication_undone(tools: Tools) -> None:
         with tools.follow([old], [new], "--user=root:root") as command:
             begins(command)
             restore(tools, old)
-            is_refused(tools, command, old, new, "before authentication was enabled")
-        do(tools, new, "follow --switch --lost")
+            is_refused(tools, command, old, new, "before authentication was enabled", "--user=root:root")
+        do(tools, new, "follow --switch --lost --user=root:root")
         check("user name is empty" in tools.run([new], "get", "a").stderr, "the new one requires a user")
 
 

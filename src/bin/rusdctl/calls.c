@@ -78,8 +78,8 @@ call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *reque
 						 error);
 }
 
-static int
-authenticate(Client *client, const Access *access, const char **error)
+int
+ctl_log_in(Client *client, const RpcMethod *method, const Access *access, const char **error)
 {
 	Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
 	void *reply;
@@ -89,17 +89,24 @@ authenticate(Client *client, const Access *access, const char **error)
 	request.password = (char *) (uintptr_t) access->password;
 	/* etcd 3.4 would refuse the login if the old token came with it */
 	client_set_token(client, NULL);
-	code = call_once(client, &authenticate_method, &request.base, &reply, error);
+	code = call_once(client, method, &request.base, &reply, error);
 	if (code == RPC_OK)
 		client_set_token(client, ((Etcdserverpb__AuthenticateResponse *) reply)->token);
-	/*
-	 * No token is needed if authentication is off.  A cluster that follows another one needs none
-	 * either, because it has no users yet.
-	 */
-	else if (strcmp(*error, "etcdserver: authentication is not enabled") == 0 ||
-			 strstr(*error, "there is no connection available") != NULL)
-		return RPC_OK;
 	return code;
+}
+
+static int
+authenticate(Client *client, const Access *access, const char **error)
+{
+	int code = ctl_log_in(client, &authenticate_method, access, error);
+
+	if (code == RPC_OK || strcmp(*error, "etcdserver: authentication is not enabled") == 0)
+		return RPC_OK;
+	if (strstr(*error, "there is no connection available") == NULL)
+		return code;
+	/* This is a standby.  It needs no token if its source has none, or if its version is older. */
+	code = ctl_log_in(client, &follow_login_method, access, error);
+	return code == RPC_FAILED_PRECONDITION || code == RPC_UNIMPLEMENTED ? RPC_OK : code;
 }
 
 bool
@@ -463,6 +470,9 @@ API(role_list, "Auth/RoleList", auth_role_list_response, .repeatable = true);
 API(role_grant, "Auth/RoleGrantPermission", auth_enable_response);
 API(role_revoke, "Auth/RoleRevokePermission", auth_enable_response);
 OWN(follow_take, "Follow/Take", take_response, .repeatable = true);
+METHOD(follow_login, "/rusdpb.Follow/Login", etcdserverpb__authenticate_response);
+OWN(follow_users, "Follow/Users", names_response, .repeatable = true);
+OWN(follow_roles, "Follow/Roles", names_response, .repeatable = true);
 OWN(usage, "Admin/Usage", usage_response);
 OWN(activity, "Admin/Activity", activity_response, .repeatable = true);
 OWN(locks, "Admin/Locks", locks_response, .repeatable = true);

@@ -264,6 +264,9 @@ extern Client *ctl_open(const char *endpoint, bool *absent, const char **error);
  */
 extern Client *ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, bool *absent,
 						   const char **error);
+/* Replaces the client's token by a login with `method`.  Returns the gRPC status. */
+extern int ctl_log_in(Client *client, const RpcMethod *method, const Access *access,
+					  const char **error);
 /* Has the server refused a request only because our token is too old? */
 extern bool ctl_is_old_token(const Client *client, const char *why);
 /* Repeats the call if our token was refused.  The answer lives until ctl_release(). */
@@ -315,8 +318,9 @@ extern const RpcMethod range_method, put_method, delete_method, txn_method, comp
 	user_add_method, user_delete_method, user_get_method, user_list_method, user_passwd_method,
 	user_grant_role_method, user_revoke_role_method, role_add_method, role_delete_method,
 	role_get_method, role_list_method, role_grant_method, role_revoke_method, follow_take_method,
-	usage_method, activity_method, traffic_method, figures_method, cancel_method, terminate_method,
-	upgrade_method, finish_upgrade_method, learner_add_method, declare_method, budget_set_method,
+	follow_login_method, follow_users_method, follow_roles_method, usage_method, activity_method,
+	traffic_method, figures_method, cancel_method, terminate_method, upgrade_method,
+	finish_upgrade_method, learner_add_method, declare_method, budget_set_method,
 	budget_remove_method, budget_list_method, locks_method;
 
 /* ==== discovery.c ==== */

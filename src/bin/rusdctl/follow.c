@@ -33,11 +33,13 @@
 
 static struct
 {
-	const char *from, *cacert, *cert, *key, *directory, *stop_command;
+	const char *from, *cacert, *cert, *key, *directory, *stop_command, *dest_user;
 	bool is_switch, is_lost, skips_hash_check;
-} options = {.cacert = "", .cert = "", .key = "", .directory = "."};
+} options = {.cacert = "", .cert = "", .key = "", .directory = ".", .dest_user = ""};
 
 Flag follow_flags[] = {
+	{"dest-user", FLAG_SECRET, &options.dest_user,
+	 "NAME[:PASSWORD] for the new cluster, if it refuses the other credentials"},
 	{"from", FLAG_LIST, &options.from, "endpoints of the old cluster, comma-separated"},
 	{"from-cacert", FLAG_TEXT, &options.cacert, "CA bundle for verifying the old cluster",
 	 "--cacert"},
@@ -326,6 +328,9 @@ try_endpoint(const char *endpoint, bool *may_retry)
 		source_users((CopiedUsers){0}) == NULL)
 		return;
 	complete_revision = copy_or_verify();
+	/* Authentication may have been enabled meanwhile, and must protect the changes since then. */
+	if (complete_revision > 0)
+		follow_protection(scratch_path());
 	/* The read renews a token that has expired meanwhile. */
 	if (complete_revision == 0 || !source_read())
 		return;
@@ -785,8 +790,10 @@ configure_clusters(void)
 
 	target.is_switch = options.is_switch;
 	target.access = ctl.access;
-	/* Until the switch, the new cluster accepts our entries without authentication. */
+	/* The new cluster gets credentials only when it asks for them: see target_try(). */
 	target.access.user = target.access.jwt_token = NULL;
+	set_user(&target.dest_user, options.dest_user, "", "Destination Password: ");
+	ctl_know_password(&target.dest_user);
 	target.endpoints = ctl.endpoints;
 	target.endpoint_count = ctl.endpoint_count;
 	ctl.endpoints = ctl_alloc((strlen(text) + 1) * sizeof(*ctl.endpoints));

@@ -79,6 +79,7 @@ extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *
 typedef struct Target
 {
 	Access access;
+	Access dest_user; /* --dest-user */
 	char **endpoints;
 	size_t endpoint_count;
 	bool is_switch;     /* --switch */
@@ -127,10 +128,12 @@ extern void follow_file_close(BoltFile *file, const char *path, Status status);
  */
 extern void follow_snapshot(const char *path, bool only_users);
 
-/* The next two give up if the connection to the old cluster is closed. */
+/* The next three give up if the connection to the old cluster is closed. */
 
 /* Copies users and roles if they have changed.  `path` is the file for a snapshot. */
 extern void follow_users(const char *path);
+/* Copies them only if the old cluster has authentication and the new one is still open. */
+extern void follow_protection(const char *path);
 /* Copies the old cluster's leases.  Returns their shortest granted TTL in seconds, or 0 if none. */
 extern int64_t follow_leases(void);
 

@@ -29,6 +29,10 @@
 /* The limits for users and roles are lower, because each change writes the whole record. */
 #define AUTH_ENTRY_BYTES_MAX 8192
 #define AUTH_ENTRY_ITEMS_MAX 64
+/* What fits into the entry of replace_admins(), which has 2 items for the role and 4 per user. */
+#define FIRST_ADMINS_MAX ((AUTH_ENTRY_ITEMS_MAX - 2) / 4)
+/* Another command that copies the users may invalidate a token before its first use. */
+#define LOGINS_MAX 3
 
 Target target = {.deadline = INT64_MAX};
 
@@ -38,6 +42,7 @@ static struct
 	uint8_t *body; /* begins with an EntryFollow */
 	size_t length;
 	size_t capacity;
+	bool has_auth; /* the users being copied are those of a cluster with authentication */
 } pending;
 
 /* ---- calls ---- */
@@ -45,27 +50,87 @@ static struct
 /* The connection to the new cluster, or NULL. */
 static Client *target_client;
 
+/* The gRPC status of the last target_try(). */
+static int target_code;
+
+static void *
+target_send(const RpcMethod *method, const ProtobufCMessage *request, const char **why)
+{
+	ProtobufCMessage *reply;
+	char *text = NULL;
+
+	target_code = client_call(target_client, method, request, ctl.command_timeout, &reply, &text);
+	if (target_code == RPC_OK)
+	{
+		ctl_keep(reply);
+		return reply;
+	}
+	*why = ctl_rpc_error(target_code, text != NULL ? text : "out of memory");
+	free(text);
+	return NULL;
+}
+
+static bool
+is_temporary(int code, const char *why)
+{
+	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
+		   strstr(why, "too many requests") != NULL;
+}
+
+/* Repeats a call that needs credentials.  If these are refused, target_code stays as it is. */
+static void *
+target_send_as(Access *access, const RpcMethod *method, const ProtobufCMessage *request,
+			   const char **why)
+{
+	void *reply = NULL;
+
+	if (access->jwt_token != NULL)
+	{
+		client_set_token(target_client, access->jwt_token);
+		return target_send(method, request, why);
+	}
+	ctl_know_password(access);
+	for (int i = 0; i < LOGINS_MAX && access->user != NULL && target_code == RPC_UNAUTHENTICATED;
+		 i++)
+	{
+		int code = ctl_log_in(target_client, &follow_login_method, access, why);
+
+		/* After a failed precondition it is no protected standby any more, as the call will show. */
+		if (code != RPC_OK && code != RPC_FAILED_PRECONDITION)
+		{
+			target_code = is_temporary(code, *why) ? code : target_code;
+			break;
+		}
+		reply = target_send(method, request, why);
+	}
+	return reply;
+}
+
 /*
- * Makes one call.  On failure returns NULL, and sets *retryable if it may work elsewhere or later.
+ * Makes one call, and logs in if the new cluster asks for that.  On failure returns NULL, and sets
+ * *retryable if it may work elsewhere or later.
  */
 static void *
 target_try(const RpcMethod *method, const ProtobufCMessage *request, bool *retryable,
 		   const char **why)
 {
-	ProtobufCMessage *reply;
-	char *text = NULL;
-	int code = client_call(target_client, method, request, ctl.command_timeout, &reply, &text);
+	void *reply = target_send(method, request, why);
 
-	if (code == RPC_OK)
-	{
-		ctl_keep(reply);
-		return reply;
-	}
-	*why = ctl_rpc_error(code, text != NULL ? text : "out of memory");
-	*retryable = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
-				 strstr(*why, "too many requests") != NULL;
-	free(text);
-	return NULL;
+	if (target_code == RPC_UNAUTHENTICATED)
+		reply = target_send_as(&ctl.access, method, request, why);
+	if (target_code == RPC_UNAUTHENTICATED)
+		reply = target_send_as(&target.dest_user, method, request, why);
+	if (target_code == RPC_UNAUTHENTICATED)
+		ctl_fail(
+			EXIT_ERROR,
+			"the new cluster refuses this command (%s).  It has the old cluster's users as of "
+			"the last copy: name one with the root role in --user.  If the password has changed "
+			"since, or the certificate or token is valid only for the old cluster, add "
+			"--dest-user with a password that was copied",
+			*why);
+	if (reply == NULL)
+		*retryable = is_temporary(target_code, *why);
+	return reply;
 }
 
 /* Records the new cluster's ID and revision.  Exits if it has lost data that it had accepted. */
@@ -141,9 +206,12 @@ handle_rejection(bool *retryable, const char *why)
 	ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
 }
 
-/* Tries the members in turn until one responds.  Returns NULL if the new cluster was promoted. */
-static const Rusdpb__TakeResponse *
-target_call(const Rusdpb__TakeRequest *request)
+/*
+ * Tries the members in turn until one responds.  Returns NULL if the new cluster was promoted, or if
+ * the member is too old for a method other than Take.
+ */
+static const void *
+target_call(const RpcMethod *method, const ProtobufCMessage *request)
 {
 	static size_t endpoint;
 	bool has_warned = false;
@@ -151,7 +219,7 @@ target_call(const Rusdpb__TakeRequest *request)
 	while (!target.is_promoted)
 	{
 		const void *mark = ctl_mark();
-		const Rusdpb__TakeResponse *reply = NULL;
+		const void *reply = NULL;
 		bool is_checked = target_client != NULL || target.revision == 0;
 		const char *why = NULL;
 		bool retryable = false;
@@ -160,7 +228,11 @@ target_call(const Rusdpb__TakeRequest *request)
 			target_client = ctl_open_as(&target.access, target.endpoints[endpoint],
 										ctl.dial_timeout, &retryable, &why);
 		if (target_client != NULL && (is_checked || target_probe(&retryable, &why)))
-			reply = target_try(&follow_take_method, &request->base, &retryable, &why);
+		{
+			reply = target_try(method, request, &retryable, &why);
+			if (target_code == RPC_UNIMPLEMENTED && method != &follow_take_method)
+				break;
+		}
 		if (reply != NULL)
 			return reply;
 		if (!retryable && target_client != NULL)
@@ -203,7 +275,7 @@ send_entry(FollowAction action, uint64_t number, bool enabled)
 	follow->number = number;
 	follow->enabled = enabled;
 	request.entry = (ProtobufCBinaryData){pending.length, pending.body};
-	reply = target_call(&request);
+	reply = target_call(&follow_take_method, &request.base);
 	pending.length = 0;
 	if (reply == NULL)
 		return 0;
@@ -305,20 +377,15 @@ target_compact(int64_t revision)
 
 /* `strings` are the name of the user or role, and what else `action` needs (see AuthAction). */
 static void
-add_auth_item(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3])
+append_auth_item(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3])
 {
 	EntryAuth auth = {.action = action,
 					  .option = option,
 					  .name_length = (uint32_t) strings[0].len,
 					  .second_length = (uint32_t) strings[1].len,
 					  .third_length = (uint32_t) strings[2].len};
-	size_t length = (size_t) auth_item_length(&auth);
-	uint8_t *at;
+	uint8_t *at = add_item((size_t) auth_item_length(&auth));
 
-	if (item_count() == AUTH_ENTRY_ITEMS_MAX ||
-		(pending.length > 0 && pending.length + length > AUTH_ENTRY_BYTES_MAX))
-		(void) send_entry(FOLLOW_USERS, 0, false);
-	at = add_item(length);
 	memcpy(at, &auth, sizeof(auth));
 	at += sizeof(auth);
 	for (size_t i = 0; i < 3; i++)
@@ -329,6 +396,38 @@ add_auth_item(AuthAction action, int32_t option, const ProtobufCBinaryData strin
 	}
 }
 
+static void
+flush_auth_items(void)
+{
+	if (target_has_pending())
+		(void) send_entry(FOLLOW_USERS, 0, pending.has_auth);
+}
+
+/* Begins another entry unless `count` items fit, each with `length` bytes of strings. */
+static void
+reserve_auth_items(uint32_t count, size_t length)
+{
+	if (item_count() + count > AUTH_ENTRY_ITEMS_MAX ||
+		pending.length + count * (sizeof(EntryAuth) + length) > AUTH_ENTRY_BYTES_MAX)
+		flush_auth_items();
+}
+
+static void
+add_auth_item(AuthAction action, int32_t option, const ProtobufCBinaryData strings[3])
+{
+	reserve_auth_items(1, strings[0].len + strings[1].len + strings[2].len);
+	append_auth_item(action, option, strings);
+}
+
+/* Deleting a missing name is an error, but adding an existing one is not, so this is idempotent. */
+static void
+append_removal(bool is_user, ProtobufCBinaryData name)
+{
+	append_auth_item(is_user ? AUTH_USER_ADD : AUTH_ROLE_ADD, 0, (ProtobufCBinaryData[3]){name});
+	append_auth_item(is_user ? AUTH_USER_DELETE : AUTH_ROLE_DELETE, 0,
+					 (ProtobufCBinaryData[3]){name});
+}
+
 /*
  * Call after all users and roles were sent, or if none has changed.  `revision` and `enabled` are
  * the old cluster's auth state.
@@ -337,8 +436,6 @@ static void
 finish_users(uint64_t revision, bool enabled)
 {
 	/* The revision marks the copy of the users as complete. */
-	if (target_has_pending())
-		(void) send_entry(FOLLOW_USERS, 0, false);
 	(void) send_empty_entry(FOLLOW_USERS, revision, enabled);
 }
 
@@ -462,6 +559,12 @@ to_binary_data(Bytes bytes)
 	return (ProtobufCBinaryData){bytes.length, (uint8_t *) (uintptr_t) bytes.data};
 }
 
+static bool
+has_no_password(const Authpb__User *user)
+{
+	return user->options != NULL && user->options->no_password;
+}
+
 static Status
 add_role(const BoltCursor *cursor)
 {
@@ -485,7 +588,7 @@ add_user(const BoltCursor *cursor)
 
 	if (user == NULL)
 		return RUSD_DAMAGED;
-	add_auth_item(AUTH_USER_ADD, user->options != NULL && user->options->no_password,
+	add_auth_item(AUTH_USER_ADD, has_no_password(user),
 				  (ProtobufCBinaryData[3]){user->name, user->password});
 	for (size_t i = 0; i < user->n_roles; i++)
 		add_auth_item(AUTH_USER_GRANT, 0,
@@ -522,26 +625,134 @@ follow_file_auth_revision(BoltFile *file, uint64_t *revision)
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
+/* Users with the root role.  The names point into the snapshot. */
+typedef struct Admins
+{
+	Bytes names[FIRST_ADMINS_MAX];
+	size_t count;
+} Admins;
+
+/* If not all administrators fit into one entry, those that this command may be using go first. */
+typedef enum AdminRank
+{
+	RANK_NAMED,
+	RANK_CERTIFICATE,
+	RANK_OTHER,
+	RANK_NONE
+} AdminRank;
+
+static const Bytes root_name = {(const uint8_t *) "root", 4};
+
+static AdminRank
+admin_rank(const Authpb__User *user)
+{
+	const char *named[] = {"root", ctl.access.user, target.dest_user.user};
+	bool is_admin = false;
+
+	for (size_t i = 0; i < user->n_roles; i++)
+		is_admin |= strcmp(user->roles[i], "root") == 0;
+	if (!is_admin)
+		return RANK_NONE;
+	for (size_t i = 0; i < lengthof(named); i++)
+		if (named[i] != NULL && strlen(named[i]) == user->name.len &&
+			memcmp(named[i], user->name.data, user->name.len) == 0)
+			return RANK_NAMED;
+	return has_no_password(user) ? RANK_CERTIFICATE : RANK_OTHER;
+}
+
+static Status
+append_admins(BoltFile *file, AdminRank rank, Admins *admins)
+{
+	BoltCursor cursor;
+	Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_AUTH_USERS]);
+
+	for (; status == RUSD_OK && admins->count < FIRST_ADMINS_MAX; status = bolt_next(&cursor))
+	{
+		Authpb__User *user = authpb__user__unpack(NULL, cursor.value.length, cursor.value.data);
+
+		if (user == NULL)
+			return RUSD_DAMAGED;
+		if (admin_rank(user) == rank)
+		{
+			append_removal(true, user->name);
+			append_auth_item(AUTH_USER_ADD, has_no_password(user),
+							 (ProtobufCBinaryData[3]){user->name, user->password});
+			append_auth_item(AUTH_USER_GRANT, 0,
+							 (ProtobufCBinaryData[3]){user->name, to_binary_data(root_name)});
+			admins->names[admins->count++] = cursor.key;
+		}
+		authpb__user__free_unpacked(user, NULL);
+	}
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+/*
+ * Replaces the root role and its users in one entry, which also turns the protection on or off.  So
+ * wherever a copy is interrupted, the new cluster is neither open nor without an administrator.
+ */
+static Status
+replace_admins(BoltFile *file, Admins *admins)
+{
+	Status status = RUSD_OK;
+
+	Check(!target_has_pending());
+	append_removal(false, to_binary_data(root_name));
+	for (AdminRank rank = RANK_NAMED; rank < RANK_NONE && status == RUSD_OK; rank++)
+		status = append_admins(file, rank, admins);
+	if (status == RUSD_OK)
+		flush_auth_items();
+	return status;
+}
+
+static void
+remove_others(bool is_user, const Rusdpb__NamesResponse *all, const Bytes *kept, size_t kept_count)
+{
+	for (size_t i = 0; all != NULL && i < all->n_names; i++)
+	{
+		bool is_kept = false;
+
+		for (size_t k = 0; k < kept_count; k++)
+			is_kept |= compare_bytes((Bytes){all->names[i].data, all->names[i].len}, kept[k]) == 0;
+		if (is_kept)
+			continue;
+		reserve_auth_items(2, all->names[i].len);
+		append_removal(is_user, all->names[i]);
+	}
+}
+
+/* Replaces all users and roles.  The copy counts as incomplete until finish_users(). */
 static Status
 add_users(BoltFile *file)
 {
-	const char *bucket = schema_bucket_names[SCHEMA_AUTH];
-	uint64_t revision = 1;
+	Rusdpb__NamesRequest request = RUSDPB__NAMES_REQUEST__INIT;
+	const Rusdpb__NamesResponse *users = target_call(&follow_users_method, &request.base);
+	const Rusdpb__NamesResponse *roles = target_call(&follow_roles_method, &request.base);
+	Admins admins = {.count = 0};
 	Bytes value;
-	Status status = bolt_find(file, bucket, SCHEMA_AUTH_ENABLED, &value);
-	bool enabled = status == RUSD_OK && value.length == 1 && value.data[0] == 1;
+	Status status = bolt_find(file, schema_bucket_names[SCHEMA_AUTH], SCHEMA_AUTH_ENABLED, &value);
 
-	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
-		status = follow_file_auth_revision(file, &revision);
-	while (status == RUSD_OK && send_empty_entry(FOLLOW_FORGET, 0, false) > 0)
-		;
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	pending.has_auth = status == RUSD_OK && value.length == 1 && value.data[0] == 1;
+	if ((users == NULL || roles == NULL) && !target.is_promoted)
+	{
+		if (pending.has_auth)
+			ctl_complain("the new cluster gives its data to clients without credentials: upgrade "
+						 "all its members");
+		while (send_empty_entry(FOLLOW_FORGET, 0, false) > 0)
+			;
+	}
+	status = replace_admins(file, &admins);
+	if (status != RUSD_OK)
+		return status;
+	remove_others(true, users, admins.names, admins.count);
+	remove_others(false, roles, &root_name, 1);
 	/* Roles come first, because a user can only get a role that exists. */
-	if (status == RUSD_OK)
-		status = for_each_record(file, SCHEMA_AUTH_ROLES, add_role);
+	status = for_each_record(file, SCHEMA_AUTH_ROLES, add_role);
 	if (status == RUSD_OK)
 		status = for_each_record(file, SCHEMA_AUTH_USERS, add_user);
 	if (status == RUSD_OK)
-		finish_users(revision, enabled);
+		flush_auth_items();
 	return status;
 }
 
@@ -562,15 +773,20 @@ void
 follow_snapshot(const char *path, bool only_users)
 {
 	BoltFile file;
-	Status status = RUSD_OK;
+	uint64_t auth_revision;
+	Status status;
 
 	dbfile_open(&file, path);
-	if (!only_users)
+	status = follow_file_auth_revision(&file, &auth_revision);
+	/* The users come first, because they protect the keys. */
+	if (status == RUSD_OK)
+		status = add_users(&file);
+	if (status == RUSD_OK && !only_users)
 		status = add_versions(&file);
 	if (status == RUSD_OK && !only_users)
 		status = add_compaction(&file);
 	if (status == RUSD_OK)
-		status = add_users(&file);
+		finish_users(auth_revision, pending.has_auth);
 	follow_file_close(&file, path, status);
 }
 
@@ -619,6 +835,16 @@ follow_users(const char *path)
 		is_current = sync_users_once(path);
 		ctl_release(mark);
 	}
+}
+
+void
+follow_protection(const char *path)
+{
+	CopiedUsers copied = target_begin();
+	const Etcdserverpb__AuthStatusResponse *reply = copied.is_enabled ? NULL : source_users(copied);
+
+	if (reply != NULL && reply->enabled)
+		follow_users(path);
 }
 
 /* ==== leases ==== */

@@ -73,7 +73,8 @@ test_every_method(void **state)
 		"/rusdpb.Admin/Traffic",      "/rusdpb.Admin/Cancel",     "/rusdpb.Admin/Terminate",
 		"/rusdpb.Admin/Figures",      "/rusdpb.Admin/Upgrade",    "/rusdpb.Admin/FinishUpgrade",
 		"/rusdpb.Admin/Declare",      "/rusdpb.Admin/AddLearner", "/rusdpb.Admin/BudgetSet",
-		"/rusdpb.Admin/BudgetRemove", "/rusdpb.Admin/BudgetList", "/rusdpb.Admin/Locks"};
+		"/rusdpb.Admin/BudgetRemove", "/rusdpb.Admin/BudgetList", "/rusdpb.Admin/Locks",
+		"/rusdpb.Follow/Users",       "/rusdpb.Follow/Roles"};
 	FILE *file = fopen("test/conformance/etcd-methods.tsv", "r");
 	char line[LINE_MAX_BYTES];
 	int found = 0;
@@ -99,7 +100,8 @@ test_every_method(void **state)
 			expect_rights(method);
 	}
 	fclose(file);
-	assert_int_equal(found, METHOD_COUNT - (int) lengthof(own));
+	assert_int_equal(method_rights(METHOD_FOLLOW_LOGIN, NULL), RIGHTS_NOBODY);
+	assert_int_equal(found, METHOD_COUNT - (int) lengthof(own) - 1);
 }
 
 static void

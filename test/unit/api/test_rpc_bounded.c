@@ -442,6 +442,7 @@ setup_large(void **state)
 #define UNKNOWN 2
 #define INVALID 3
 #define NOT_FOUND 5
+#define PRECONDITION 9
 #define INTERNAL 13
 #define UNAVAILABLE 14
 
@@ -538,6 +539,9 @@ static const Case cases[] = {
 	{.method = METHOD_MOVE_LEADER, "targetID=4711"},
 	{.method = METHOD_DOWNGRADE, "version=3.6", .code = INVALID},
 	{.method = METHOD_FOLLOW_TAKE, .code = INTERNAL},
+	{.method = METHOD_FOLLOW_LOGIN, "name=user", .code = PRECONDITION},
+	{.method = METHOD_FOLLOW_USERS, HEAVY},
+	{.method = METHOD_FOLLOW_ROLES},
 	{.method = METHOD_ACTIVITY},
 	{.method = METHOD_TRAFFIC},
 	{.method = METHOD_CANCEL, .code = INVALID},

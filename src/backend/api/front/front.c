@@ -97,6 +97,7 @@ call_fail(RpcCall *call, Status status)
 {
 	if (status == RUSD_NO_MEMORY)
 		status = RUSD_MEMORY_EXCEEDED;
+	status = follows_refusal(call, status);
 	/* The pager reports bad checksums, but does not see a malformed record in a valid page. */
 	if (status == RUSD_DAMAGED || status == RUSD_IO)
 		log_error("a request failed because the store could not be read",
@@ -686,7 +687,7 @@ has_useless_name(Rpc *rpc)
 	AuthState state;
 
 	return rpc->identities.certified[0] != '\0' && snapshot_current(rpc, &shared) == RUSD_OK &&
-		   auth_state(&shared->snapshot, &state) == RUSD_OK && state.enabled;
+		   auth_state_enforced(&shared->snapshot, &state) == RUSD_OK && state.enabled;
 }
 
 static void

@@ -75,7 +75,7 @@ look_again(const Rpc *rpc, Identity *identity, TokenState *token)
 		identity->look_ns = UINT64_MAX;
 		return RUSD_OK;
 	}
-	if (tokens_kind() == TOKENS_SIMPLE)
+	if (identity->is_simple)
 	{
 		identity->look_ns = rpc->now_ns + Min(SECOND_NS, token_ttl_ns() / LOOKS_A_LIFE);
 		return tokens_use(rpc->shm, identity->digest, rpc->now_ns, token_ttl_ns(), token);
@@ -272,6 +272,9 @@ find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes 
 	if (identity == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	*identity = (Identity){.arena = arena, .revision = state->revision};
+	identity->is_simple =
+		tokens_kind() == TOKENS_SIMPLE ||
+		(state->is_standby && tokens_kind() == TOKENS_JWT && token_parse(token, &(uint64_t){0}));
 	arena_init(&work, rpc->budget);
 	if (token.data == NULL)
 		status =
@@ -280,8 +283,7 @@ find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes 
 	else
 		status = identity_copy(&identity->arena, token, &identity->token);
 	if (status == RUSD_OK && token.data != NULL)
-		status = tokens_kind() == TOKENS_SIMPLE
-					 ? by_simple_token(call, snapshot, state, identity, &work)
+		status = identity->is_simple ? by_simple_token(call, snapshot, state, identity, &work)
 				 : tokens_kind() == TOKENS_JWT ? by_jwt(rpc, snapshot, state, identity, &work)
 											   : RUSD_NOT_FOUND;
 	/* A user whom only a certificate names, but not the store, has no rights. */

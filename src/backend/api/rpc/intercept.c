@@ -50,6 +50,7 @@ served_by_learner(const RpcCall *call)
 		case METHOD_LEASE_TIME_TO_LIVE:
 		/* A login adds a token to the log, by way of the leader.  Without it users could not read. */
 		case METHOD_AUTHENTICATE:
+		case METHOD_FOLLOW_LOGIN:
 		case METHOD_AUTH_STATUS:
 		case METHOD_USER_GET:
 		case METHOD_USER_LIST:
@@ -95,6 +96,16 @@ follows_status(const RpcCall *call)
 		default:
 			return RUSD_FOLLOWING;
 	}
+}
+
+Status
+follows_refusal(const RpcCall *call, Status status)
+{
+	if (judge_is_refusal(status) && !call->verdict.allows && call->method != NULL &&
+		atomic_load_explicit(&call->rpc->shm->root->follows, memory_order_acquire) != 0 &&
+		strcmp(call->method->service, "rusdpb.Follow") == 0)
+		return RUSD_STANDBY_PROTECTED;
+	return status;
 }
 
 static bool

@@ -368,7 +368,7 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 {
 	Asking asking = {.budget = call->rpc->budget, .snapshot = snapshot};
 	AuthState state;
-	Status status = auth_state(snapshot, &state);
+	Status status = auth_state_enforced(snapshot, &state);
 
 	call->verdict = (Verdict){.allows = false};
 	if (status == RUSD_OK && unlikely(state.enabled))

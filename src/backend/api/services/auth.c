@@ -465,7 +465,7 @@ token_given(RpcCall *call, const Reply *reply)
  * token itself.
  */
 static Status
-give_token(RpcCall *call, const Snapshot *snapshot, uint64_t auth_revision)
+give_token(RpcCall *call, const Snapshot *snapshot, const AuthState *state)
 {
 	const Etcdserverpb__AuthenticateRequest *request = call->request;
 	Login *login = call->state;
@@ -473,7 +473,8 @@ give_token(RpcCall *call, const Snapshot *snapshot, uint64_t auth_revision)
 	Bytes token;
 	Status status = RUSD_AUTH_FAILED;
 
-	if (tokens_kind() == TOKENS_SIMPLE)
+	/* A standby signs no JWT, because the source might accept it after the password has changed. */
+	if (tokens_kind() == TOKENS_SIMPLE || (tokens_kind() == TOKENS_JWT && state->is_standby))
 	{
 		status = token_letters(login->letters);
 		if (status != RUSD_OK)
@@ -483,7 +484,7 @@ give_token(RpcCall *call, const Snapshot *snapshot, uint64_t auth_revision)
 		return propose_body(call, ENTRY_TOKEN, &entry, sizeof(entry));
 	}
 	if (tokens_kind() == TOKENS_JWT)
-		status = jwt_make(&call->arena, bytes_of_text(request->name), auth_revision,
+		status = jwt_make(&call->arena, bytes_of_text(request->name), state->revision,
 						  clock_os.wall_ns(&clock_os), &token);
 	if (status != RUSD_OK)
 		return status;
@@ -525,7 +526,7 @@ auth_authenticate(RpcCall *call)
 	job = &login->secret.job;
 	status = snapshot_for_read(call, false, &shared);
 	if (status == RUSD_OK)
-		status = auth_state(&shared->snapshot, &state);
+		status = auth_state_enforced(&shared->snapshot, &state);
 	if (status != RUSD_OK)
 		return status;
 	if (!state.enabled)
@@ -544,7 +545,7 @@ auth_authenticate(RpcCall *call)
 	/* The password was right when it was compared, and the user still has the same hash. */
 	if (login->is_right && login->user == user.number &&
 		compare_bytes(user.hash, bytes_of_text(job->hash)) == 0)
-		return give_token(call, &shared->snapshot, state.revision);
+		return give_token(call, &shared->snapshot, &state);
 	login->user = user.number;
 	login->is_right = false;
 	job->check = true;
@@ -552,6 +553,23 @@ auth_authenticate(RpcCall *call)
 			 (const char *) user.hash.data);
 	login->secret.after = compared;
 	return secret_hash(call);
+}
+
+Status
+follow_login(RpcCall *call)
+{
+	SharedSnapshot *shared;
+	AuthState state;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	if (status == RUSD_OK)
+		status = auth_state_enforced(&shared->snapshot, &state);
+	if (status != RUSD_OK)
+		return status;
+	if (!state.is_standby)
+		return RUSD_NOT_FOLLOWING;
+	/* An open standby says so even without a quorum. */
+	return state.enabled ? call_go_on(call, auth_authenticate) : RUSD_AUTH_NOT_ENABLED;
 }
 
 /* ==== users ==== */

@@ -8,6 +8,7 @@
 
 #include "api/services/services.h"
 #include "base/activity/metrics.h"
+#include "base/format/follow.h"
 #include "base/ipc/control.h"
 #include "base/ipc/link.h"
 #include "base/ipc/requests.h"
@@ -666,14 +667,25 @@ follow_take(RpcCall *call)
 {
 	const Rusdpb__TakeRequest *request = call->request;
 	size_t length = sizeof(EntryHeader) + request->entry.len;
-	uint8_t *payload = proposal_memory(call, length);
+	SharedSnapshot *shared;
+	uint8_t *payload;
+	/* A standby's applier does not check the authorization again, and this member may lag. */
+	Status status = snapshot_for_read(call, false, &shared);
 
+	if (status != RUSD_OK)
+		return status;
+	payload = proposal_memory(call, length);
 	if (payload == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	if (request->entry.len > 0)
 		memcpy(payload + sizeof(EntryHeader), request->entry.data, request->entry.len);
 	if (entry_check(ENTRY_FOLLOW, payload, length) != RUSD_OK)
 		return RUSD_INVALID;
+	/* An older rusdctl replaces the users by this action, which would open the standby meanwhile. */
+	if (call->verdict.mark != 0 && (shared->snapshot.root.alarms & ROOT_FOLLOWS) != 0 &&
+		((const EntryFollow *) (const void *) (payload + sizeof(EntryHeader)))->action ==
+			FOLLOW_FORGET)
+		return RUSD_STANDBY_PROTECTED;
 	call->on_reply = follow_taken;
 	return propose(call, ENTRY_FOLLOW, payload, length, 0);
 }

@@ -286,7 +286,7 @@ builder_init(const RpcCall *call, int code, RecordBuilder *builder)
 	Bytes caller = user;
 
 	/* A login is attributed to the user that it names. */
-	if (method->number == METHOD_AUTHENTICATE)
+	if (method->number == METHOD_AUTHENTICATE || method->number == METHOD_FOLLOW_LOGIN)
 		caller = bytes_of_text(((const Etcdserverpb__AuthenticateRequest *) call->request)->name);
 	if (*config.audit_log_users != '\0' &&
 		!config_list_has(config.audit_log_users, (const char *) caller.data, caller.length))

@@ -30,6 +30,7 @@ typedef struct Identity
 	Bytes name;
 	uint32_t number; /* AuthUser.number; ENTRY_STRANGER: there is no such user */
 	bool is_admin;   /* the user has the role root */
+	bool is_simple;  /* `token` is a simple token */
 	bool is_old;     /* the JWT is older than the last change of users or roles (AUTH-37) */
 	Bytes *roles;    /* the names of the user's roles */
 	uint32_t role_count;

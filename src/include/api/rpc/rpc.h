@@ -806,6 +806,8 @@ extern Status intercept(RpcCall *call, const ControlState *control);
  * endpoints of the other cluster reaches that cluster.
  */
 extern Status follows_status(const RpcCall *call);
+/* Returns `status`, or RUSD_STANDBY_PROTECTED if a standby has denied a call of the Follow service. */
+extern Status follows_refusal(const RpcCall *call, Status status);
 /*
  * Returns RUSD_OK if this member knows a leader, and otherwise RUSD_NO_LEADER.  If raft has not run
  * for a while, all processes may have stood still together, for example in a paused container.  Then

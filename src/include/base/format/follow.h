@@ -10,7 +10,7 @@
  *	  PRUNE		no items: removes leases that have not been resent since the entry with the
  *				index `number`, in batches
  *	  COMPACT	no items: `number` is the revision to which the source is compacted
- *	  FORGET	no items: removes users and roles, in batches
+ *	  FORGET	no items: removes users and roles, in batches.  A protected standby refuses it
  *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
  *	  END		no items: the cluster serves clients from now on
@@ -59,7 +59,8 @@ typedef struct EntryFollow
 	 */
 	uint64_t number;
 	/*
-	 * In the last USERS entry, 1 if authentication is on in the source.  In BEGIN, 1 asks for
+	 * In USERS, 1 if authentication is on in the source, which protects the standby from this entry
+	 * on.  Older versions set it only in the last one.  In BEGIN, 1 asks for
 	 * FOLLOW_AUTH_ENABLED in the result.
 	 */
 	uint32_t enabled;

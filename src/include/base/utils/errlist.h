@@ -136,3 +136,5 @@ RUSD_STATUS(TOO_MANY_BUDGETS, 8, "rusd: budget limit reached: remove a budget be
 RUSD_STATUS(MEMBER_NOT_DECLARED, 9, "rusd: this voter is not in the declared list, so the leader would remove it again: run rusdctl member declare first")
 RUSD_STATUS(BUDGET_BUSY, 14, "rusd: the user's budget of watches or connections is used up for now: close some, or retry later")
 RUSD_STATUS(DATA_CORRUPT, 15, "rusd: the data file is corrupt, and writes are refused until it is repaired: see rusdctl verify and rusdctl salvage")
+/* Not USER_EMPTY, from which an older rusdctl follow concludes that the standby was promoted. */
+RUSD_STATUS(STANDBY_PROTECTED, 16, "rusd: this standby has data of a cluster with authentication: use a current rusdctl, as a user with the root role")

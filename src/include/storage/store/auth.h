@@ -27,6 +27,7 @@ typedef struct AuthState
 	 * before that are not valid.
 	 */
 	uint64_t tokens_after;
+	bool is_standby; /* set only by auth_state_enforced() */
 } AuthState;
 
 /*
@@ -34,6 +35,11 @@ typedef struct AuthState
  * state has changed since then.
  */
 extern Status auth_state(const Snapshot *snapshot, AuthState *state);
+/*
+ * The state that authorizes requests.  A standby's own `enabled` is off until its promotion, so this
+ * returns that of its source.
+ */
+extern Status auth_state_enforced(const Snapshot *snapshot, AuthState *state);
 
 /* "root": the name of both the user and the role that may do everything (AUTH-1). */
 extern const Bytes auth_root;

@@ -445,7 +445,7 @@ apply_token(Store *store, const EntryBody *body, ApplyResult *result)
 	const EntryToken *entry = (const EntryToken *) (const void *) body->data;
 	TokenState token = {.index = store->index, .user = entry->user};
 
-	if (!store->auth.enabled)
+	if (!store->auth.enabled && (store->state.alarms & ROOT_FOLLOWS) == 0)
 	{
 		result->status = RUSD_AUTH_NOT_ENABLED;
 		return RUSD_OK;

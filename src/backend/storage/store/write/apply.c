@@ -93,6 +93,12 @@ store_verdict(Store *store, const EntryHeader *header, const EntryBody *body)
 	return store->user == 0 || leases_hold(store, body) ? RUSD_OK : RUSD_RIGHTS_CHANGED;
 }
 
+static bool
+is_standby_login(const Store *store, uint32_t kind)
+{
+	return kind == ENTRY_TOKEN && (store->state.alarms & ROOT_FOLLOWS) != 0;
+}
+
 /* ==== dispatch ==== */
 
 /*
@@ -145,8 +151,9 @@ alarm_verdict(const Store *store, const Kind *kind, const EntryBody *body)
 		return RUSD_OK;
 	if ((store->state.alarms & ROOT_ALARM_CORRUPT) != 0 && kind->is_data)
 		return RUSD_CORRUPT;
+	/* Older members refuse a standby's tokens, but cannot diverge: tokens are not in the store. */
 	if ((store->state.alarms & ROOT_FOLLOWS) != 0 && (kind->is_data || kind->is_judged) &&
-		body->kind != ENTRY_FOLLOW)
+		body->kind != ENTRY_FOLLOW && body->kind != ENTRY_TOKEN)
 		return RUSD_FOLLOWING;
 	if ((store->state.alarms & ROOT_ALARM_NOSPACE) != 0 &&
 		((store->state.alarms & ROOT_FULL_SERVES) == 0 || body->kind == ENTRY_FOLLOW) &&
@@ -246,7 +253,8 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	store->user = 0;
 	store->checks_budgets = (header->flags & ENTRY_CHECKS_BUDGETS) != 0;
 	result->status = alarm_verdict(store, found, &body);
-	if (unlikely(store->auth.enabled) && found->is_judged && result->status == RUSD_OK)
+	if (unlikely(store->auth.enabled || is_standby_login(store, kind)) && found->is_judged &&
+		result->status == RUSD_OK)
 		result->status = store_verdict(store, header, &body);
 	if (unlikely(budgets_exist(store->shm)) && store->checks_budgets && result->status == RUSD_OK)
 		status = budget_verdict(store, &body, &result->status);

@@ -166,20 +166,46 @@ typedef struct FollowRecord
 StaticAssert(sizeof(FollowRecord) == 24, "disk format");
 
 static Status
-follow_read_record(const Store *store, FollowRecord *record)
+find_follow_record(const Snapshot *snapshot, FollowRecord *record)
 {
 	TreeHint hint = {0};
-	Snapshot snapshot;
 	TreeCell cell;
-	Status status;
+	Status status = system_find(snapshot, FOLLOW_RECORD_NAME, (Bytes){0}, &cell);
 
-	store_building(store, &snapshot);
-	status = system_find(&snapshot, FOLLOW_RECORD_NAME, (Bytes){0}, &cell);
 	if (status == RUSD_OK && cell.value_length != sizeof(*record))
 		return RUSD_DAMAGED;
 	return status == RUSD_OK
-			   ? tree_read_value(snapshot.access, &cell, 0, record, sizeof(*record), &hint)
+			   ? tree_read_value(snapshot->access, &cell, 0, record, sizeof(*record), &hint)
 			   : status;
+}
+
+static Status
+follow_read_record(const Store *store, FollowRecord *record)
+{
+	Snapshot snapshot;
+
+	store_building(store, &snapshot);
+	return find_follow_record(&snapshot, record);
+}
+
+Status
+auth_state_enforced(const Snapshot *snapshot, AuthState *state)
+{
+	FollowRecord record = {0};
+	Status status = auth_state(snapshot, state);
+
+	if (likely((snapshot->root.alarms & ROOT_FOLLOWS) == 0) || status != RUSD_OK)
+		return status;
+	state->is_standby = true;
+	status = find_follow_record(snapshot, &record);
+	state->enabled = record.auth_enabled != 0;
+	/* A salvage may have lost the record.  Only a source without root was certainly open. */
+	if (status == RUSD_NOT_FOUND)
+	{
+		status = user_number(snapshot, auth_root, &(uint32_t){0});
+		state->enabled = status == RUSD_OK;
+	}
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
 static Status

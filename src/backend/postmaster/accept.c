@@ -176,7 +176,7 @@ is_probe(const char *first, ssize_t length)
 
 /*
  * Nothing displaces entries of QUEUE_URGENT.  So connections that may have to wait there for a handshake
- * get only half of the reserve, and further ones count as clients [pm-7].
+ * or a relay get only half of the reserve, and further ones count as clients [pm-7].
  */
 static bool
 is_urgent(const Queued *entry, const ListenSocket *listen_socket)
@@ -184,7 +184,9 @@ is_urgent(const Queued *entry, const ListenSocket *listen_socket)
 	if (listen_socket->listener == LISTENER_PEER)
 		return true;
 	return (entry->is_probe || entry->origin == ORIGIN_UNIX) &&
-		   (listen_socket->transport == TRANSPORT_PLAIN ||
+		   ((listen_socket->transport == TRANSPORT_PLAIN &&
+			 (listen_socket->listener != LISTENER_METRICS || node.state != NODE_RUN ||
+			  relay_is_available(TRANSPORT_PLAIN))) ||
 			queue_length(QUEUE_URGENT) < queue_capacity() / RESERVE_DIVISOR / 2);
 }
 
@@ -385,6 +387,8 @@ serve_connection(Queued *entry, uint64_t now_ns)
 		responder_start(&connection);
 	else if (connection.listener == LISTENER_PEER)
 		dispatch_peer(&connection);
+	else if (connection.listener == LISTENER_METRICS && !relay_attach(&connection))
+		accepting_refuse(connection.socket, "could not pass it to the metrics relay");
 	else
 		accepting_dispatch(&connection);
 }
@@ -414,6 +418,9 @@ may_begin(const Queued *entry, HandshakeLimit *limit, uint64_t now_ns)
 
 	if (node.state == NODE_STARTUP)
 		return responder_is_available(listen_socket->listener, now_ns);
+	if (listen_socket->listener == LISTENER_METRICS &&
+		!relay_is_available(listen_socket->transport))
+		return false;
 	if (listen_socket->transport == TRANSPORT_PLAIN || listen_socket->listener == LISTENER_PEER)
 		return true;
 	if (limit->is_for_all || entry->origin == limit->origin)

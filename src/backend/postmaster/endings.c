@@ -314,6 +314,7 @@ endings_reap(void)
 		{
 			logging_ended(pid);
 			responder_ended(pid);
+			relay_ended(pid, wait_status);
 		}
 	}
 }

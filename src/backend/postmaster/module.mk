@@ -10,5 +10,6 @@ SERVER_OBJS += src/backend/postmaster/membersfile.o
 SERVER_OBJS += src/backend/postmaster/pool.o
 SERVER_OBJS += src/backend/postmaster/postmaster.o
 SERVER_OBJS += src/backend/postmaster/queue.o
+SERVER_OBJS += src/backend/postmaster/relays.o
 SERVER_OBJS += src/backend/postmaster/responder.o
 SERVER_OBJS += src/backend/postmaster/takeover.o

@@ -374,6 +374,7 @@ notify_ready(void)
 
 static bool announced;            /* the service manager knows that the node is ready */
 static bool links_missing;        /* links to other members need another look */
+static bool relays_settled;       /* the metrics relays run, and have taken their connections */
 static uint64_t checkpoint_asked; /* number of the last checkpoint that was asked for */
 static void wait_for_events(const sigset_t *while_waiting);
 static bool postmaster_advance(void);
@@ -463,6 +464,7 @@ run_node(void)
 	node_enter(NODE_STARTUP, 0);
 	while (postmaster_advance())
 		wait_for_events(&while_waiting);
+	relays_kill();
 	log_tell_left_out();
 	return node.exit_status;
 }
@@ -520,7 +522,7 @@ wait_ms(void)
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
 		!links_missing && !node.removed && node.stop_delayed_ns == 0)
 	{
-		if (logging_is_missing() || pool_has_queued())
+		if (logging_is_missing() || pool_has_queued() || !relays_settled)
 			return HOUSEKEEPING_MS;
 		if (*config.members_file != '\0')
 			return MEMBERS_FILE_LOOK_MS;
@@ -695,6 +697,8 @@ wait_for_events(const sigset_t *while_waiting)
 	}
 	if (serves)
 		accepting_serve();
+	if (node.state == NODE_RUN)
+		relays_settled = relays_supervise();
 }
 
 /* ---- the state of the node ---- */
@@ -721,6 +725,7 @@ advance_startup(void)
 		return true;
 	}
 	update_links();
+	relays_settled = relays_supervise();
 	return true;
 }
 

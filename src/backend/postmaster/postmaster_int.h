@@ -143,6 +143,18 @@ extern bool handshakes_can_admit(uint64_t origin);
 /* Returns how many more connections the backends can take on at the moment. */
 extern uint32_t newcomers_available(uint64_t now_ns);
 
+/* ---- relays.c ---- */
+/* Keeps the metrics relays running.  Returns false if it must be called again soon. */
+extern bool relays_supervise(void);
+/* Returns true if relay_attach() may be called. */
+extern bool relay_is_available(Transport transport);
+/* Gives the client's socket to a relay, and replaces it with one that leads to that relay. */
+must_check extern bool relay_attach(Connection *connection);
+/* Call it for an ended process that is not in the table of children. */
+extern void relay_ended(pid_t pid, int wait_status);
+/* Returns when all relays have exited. */
+extern void relays_kill(void);
+
 /* ---- responder.c ---- */
 /* Returns true if responder_start() may be called for a connection to this listener. */
 extern bool responder_is_available(Listener listener, uint64_t now_ns);
@@ -201,6 +213,8 @@ extern void children_hide(int descriptor);
 extern void children_unhide(int descriptor);
 /* For a new process: closes those, the listen sockets and the connections that wait. */
 extern void child_close_inherited(void);
+/* Begins a child that needs neither the store nor any secret but TLS keys, and gives these up. */
+extern void child_detach(const char *name, pid_t parent);
 /*
  * Locks the memory of this process, for --memory-mlock.  Children do not inherit the lock.  Each
  * page is locked when it is first touched, because the address space is larger than the memory.

@@ -11,16 +11,13 @@
 #include "rusd.h"
 
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "api/auth/token.h"
 #include "backup/takeover/takeover.h"
 #include "base/ipc/condition.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
-#include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/waiting.h"
 #include "network/net/link.h"
 #include "network/net/net.h"
@@ -330,23 +327,15 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	uint8_t buffer[REQUEST_BYTES_MAX];
 	size_t length;
 
-	process_drop_privileges(false);
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(1);
-	log_set_process("responder");
+	child_detach("responder", parent);
 	process_title("responder %s", connection->peer);
-	logging_leave(false);
-	child_close_inherited();
+	if (connection->listener == LISTENER_METRICS)
+		process_erase_environment();
 	takeover_unlock();
-	datadir_close_in_backend();
-	waldir_close_in_backend();
 	waiting_channel_close(false, true);
-	tokens_forget_key();
 	tls_contexts_keep(connection->transport == TRANSPORT_PLAIN ? TLS_NO_SIDE
 					  : is_peer                                ? TLS_PEERS
 															   : TLS_CLIENTS);
-	if (node.shm != NULL)
-		shm_destroy(node.shm);
 	confine(resolves ? CONFINE_PEER_HANDSHAKE : CONFINE_BACKEND);
 	responder->budget = (MemoryBudget){.take = responder_take, .give = responder_give};
 	responder->connection = connection;

@@ -173,6 +173,12 @@ root_password_hash(void)
 	return root_hash[0] != '\0' ? root_hash : NULL;
 }
 
+void
+root_password_forget(void)
+{
+	explicit_bzero(root_hash, sizeof(root_hash));
+}
+
 const char *
 root_password_compare_file(const char hash[PASSWORD_HASH_BYTES])
 {

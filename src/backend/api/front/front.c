@@ -676,6 +676,16 @@ redirect(NetHttp *http, const char *path, bool is_client)
 				   headers == NULL ? "" : headers, (Bytes){NULL, 0});
 }
 
+bool
+front_redirect(NetHttp *http, bool is_client)
+{
+	const char *path = http_clean_path(http);
+
+	if (path != NULL)
+		redirect(http, path, is_client);
+	return path != NULL;
+}
+
 /*
  * Returns true if authentication is on and the client's certificate names a user.  The JSON gateway
  * ignores this name, so the client gets an error (AUTH-70).
@@ -697,7 +707,6 @@ take_http(Rpc *rpc, NetHttp *http)
 	/* Requests with the method OPTIONS have the same answer for every path. */
 	bool is_json = is_client && config.enable_grpc_gateway && json_path(http->target) != NULL &&
 				   strcmp(http->method, "OPTIONS") != 0;
-	const char *path;
 	RpcCall *call;
 
 	activity_set_agent(rpc, net_http_header(http, "user-agent"));
@@ -710,8 +719,8 @@ take_http(Rpc *rpc, NetHttp *http)
 		net_http_reply(http, MISDIRECTED_REQUEST, TEXT_TYPE NOSNIFF,
 					   bytes_of_text("The Host of this request is not on the list of "
 									 "--host-whitelist. Add it there, or use TLS.\n"));
-	else if ((path = http_clean_path(http)) != NULL)
-		redirect(http, path, is_client);
+	else if (front_redirect(http, is_client))
+		return;
 	else if (is_json && has_useless_name(rpc))
 		net_http_reply(http, BAD_REQUEST, TEXT_TYPE NOSNIFF,
 					   bytes_of_text("CommonName of client sending a request against gateway will "

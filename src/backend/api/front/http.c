@@ -118,7 +118,7 @@ http_cors_lines(const NetHttp *http, char *lines, size_t size)
  * from one turn to the next.
  *
  * The port for other members has only /version, /members and front_peer_page.  The ports of --listen-metrics-urls
- * have the pages that monitors and probes ask for.
+ * have the pages that monitors and probes ask for, if they and their parameters are listed for PageRequest below.
  */
 
 #define METRICS_BYTES (320 * 1024)
@@ -140,6 +140,15 @@ typedef struct HttpPage
 	char headers[1024];        /* header lines of the answer, in addition to those of net/ */
 	char cors[HTTP_CORS_SIZE]; /* those for --cors, which each answer must have */
 } HttpPage;
+
+static void
+page_set_request(HttpPage *page, NetHttp *http)
+{
+	page->http = http;
+	page->path_length = strcspn(http->target, "?");
+	page->query = http->target + page->path_length;
+	page->query += *page->query == '?';
+}
 
 static bool
 path_is(const HttpPage *page, const char *path)
@@ -766,6 +775,14 @@ serve_metrics(HttpPage *page)
 	"rusd has no Go profiler. Use /metrics for counters and perf(1) for profiles; process titles " \
 	"show each process's role.\n"
 
+#define PPROF_PATH "/debug/pprof"
+
+static bool
+is_profile(const HttpPage *page)
+{
+	return strncmp(page->http->target, PPROF_PATH, strlen(PPROF_PATH)) == 0;
+}
+
 static Status
 http_page(RpcCall *call)
 {
@@ -790,8 +807,7 @@ http_page(RpcCall *call)
 		serve_conditions(page);
 	else if (for_monitors && path_is(page, "/metrics"))
 		serve_metrics(page);
-	else if (for_monitors && config.enable_pprof &&
-			 strncmp(page->http->target, "/debug/pprof", 12) == 0)
+	else if (for_monitors && config.enable_pprof && is_profile(page))
 		reply(page, 501, TEXT_TYPE NOSNIFF, INSTEAD_OF_PPROF);
 	else if (!for_monitors || !serve_checks(page))
 		reply(page, 404, TEXT_TYPE NOSNIFF, "404 page not found\n");
@@ -832,10 +848,7 @@ http_call(Rpc *rpc, NetHttp *http)
 		return NULL;
 	}
 	page->call = call;
-	page->http = http;
-	page->path_length = strcspn(http->target, "?");
-	page->query = http->target + page->path_length;
-	page->query += *page->query == '?';
+	page_set_request(page, http);
 	if (rpc->listener == LISTENER_CLIENT)
 		http_cors_lines(http, page->cors, sizeof(page->cors));
 	call->sink = (Sink){.deliver = http_deliver, .asker = page};
@@ -846,4 +859,92 @@ http_call(Rpc *rpc, NetHttp *http)
 	call->step = http_page;
 	call->last_word = http_page_now;
 	return call;
+}
+
+/* ==== requests from the metrics relay ==== */
+
+/* PageRequest numbers these paths and parameters, followed by those of each row of `checks`. */
+static const char *const relayed_paths[] = {PPROF_PATH,    "/metrics", "/health",
+											"/conditions", "/livez",   "/readyz"};
+
+typedef struct PageParameter
+{
+	const char *name;
+	const char *value; /* NULL: any */
+	bool only_first;
+} PageParameter;
+
+static const PageParameter relayed_parameters[] = {
+	{"serializable", "true", true},
+	{"verbose", NULL, false},
+	{"exclude", "NOSPACE", false},
+	{"exclude", "CORRUPT", false},
+};
+
+#define RELAYED_PATHS (lengthof(relayed_paths) + lengthof(checks))
+#define RELAYED_PARAMETERS (lengthof(relayed_parameters) + lengthof(checks))
+#define RELAYED_PATH_BYTES 64
+
+StaticAssert(RELAYED_PARAMETERS <= 16, "each has a bit in PageRequest");
+
+/* Numbers beyond the list stand for a page that does not exist. */
+static const char *
+relayed_path(size_t number, char buffer[RELAYED_PATH_BYTES])
+{
+	if (number < lengthof(relayed_paths))
+		return relayed_paths[number];
+	if (number >= RELAYED_PATHS)
+		return "/";
+	number -= lengthof(relayed_paths);
+	snprintf(buffer, RELAYED_PATH_BYTES, "%s/%s", checks[number].group, checks[number].name);
+	return buffer;
+}
+
+static PageParameter
+relayed_parameter(size_t number)
+{
+	if (number < lengthof(relayed_parameters))
+		return relayed_parameters[number];
+	return (PageParameter){"exclude", checks[number - lengthof(relayed_parameters)].name, false};
+}
+
+PageRequest
+page_request_of(NetHttp *http)
+{
+	PageRequest request = {.is_get = strcmp(http->method, "GET") == 0};
+	char path[RELAYED_PATH_BYTES];
+	HttpPage page;
+
+	page_set_request(&page, http);
+	if (is_profile(&page))
+		page.path_length = strlen(PPROF_PATH);
+	while (request.path < RELAYED_PATHS && !path_is(&page, relayed_path(request.path, path)))
+		request.path++;
+	for (size_t i = 0; i < RELAYED_PARAMETERS; i++)
+	{
+		PageParameter parameter = relayed_parameter(i);
+
+		if (query_has(&page, parameter.name, parameter.value, parameter.only_first))
+			request.parameters |= (uint16_t) (1U << i);
+	}
+	return request;
+}
+
+size_t
+page_request_text(PageRequest request, char *text, size_t size)
+{
+	char path[RELAYED_PATH_BYTES];
+	/* Pages treat all other methods alike, and the relay omits the body for HEAD. */
+	size_t used = (size_t) snprintf(text, size, "%s %s?", request.is_get ? "GET" : "POST",
+									relayed_path(request.path, path));
+
+	for (size_t i = 0; i < RELAYED_PARAMETERS; i++)
+	{
+		PageParameter parameter = relayed_parameter(i);
+
+		if ((request.parameters & (1U << i)) != 0)
+			used += (size_t) snprintf(text + used, size - used, "%s=%s&", parameter.name,
+									  parameter.value != NULL ? parameter.value : "");
+	}
+	return used + (size_t) snprintf(text + used, size - used, " HTTP/1.1\r\nHost: relay\r\n\r\n");
 }

@@ -33,12 +33,11 @@ log_refused(const char *peer, Status status, const char *why)
 		log_debug(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
 		return;
 	}
-	count(my_area, COUNTER_TLS_REFUSED, 1);
 	log_warn(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
 }
 
-/* Counts and logs a finished handshake.  Returns false if the client is refused. */
-static bool
+/* Logs a finished handshake. */
+static HandshakeOutcome
 report_handshake(const char *peer, Stream *stream, Status status)
 {
 	char text[128];
@@ -53,13 +52,12 @@ report_handshake(const char *peer, Stream *stream, Status status)
 	if (status != RUSD_OK)
 	{
 		log_refused(peer, status, stream->error[0] != '\0' ? stream->error : "handshake timed out");
-		return false;
+		return status == RUSD_END ? HANDSHAKE_ABANDONED : HANDSHAKE_REFUSED;
 	}
-	count(my_area, stream_is_resumed(stream) ? COUNTER_TLS_RESUMED : COUNTER_TLS_HANDSHAKES, 1);
 	log_debug("TLS", LOG_TEXT("remote-addr", peer),
 			  LOG_TEXT("cipher", stream_cipher(stream, text, sizeof(text))),
 			  LOG_TEXT("protocol", stream_protocol(stream)));
-	return true;
+	return stream_is_resumed(stream) ? HANDSHAKE_RESUMED : HANDSHAKE_FULL;
 }
 
 /* Starts TLS, unless the port also accepts plaintext and the first byte is not that of TLS. */
@@ -81,19 +79,48 @@ start_tls(const Connection *connection, Stream *stream)
 					  connection->socket, connection->peer, connection->listen_number);
 }
 
-Status
-session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns)
+HandshakeOutcome
+handshake_advance(const Connection *connection, Stream *stream, uint64_t deadline_ns)
 {
-	Status status;
+	Status status = stream->has_tls ? RUSD_OK : start_tls(connection, stream);
 
-	if (connection->transport == TRANSPORT_PLAIN)
-		return RUSD_OK;
-	status = stream->has_tls ? RUSD_OK : start_tls(connection, stream);
 	if (status == RUSD_OK)
 		status = stream_handshake(stream);
 	if (status == RUSD_AGAIN && clock_os.monotonic_ns(&clock_os) < deadline_ns)
+		return HANDSHAKE_WAITS;
+	if (stream->has_tls)
+		return report_handshake(connection->peer, stream, status);
+	return status == RUSD_OK ? HANDSHAKE_PLAIN : HANDSHAKE_ABANDONED;
+}
+
+/* The backend waits for the relay's handshake, so that counters and --max-handshakes include it. */
+static HandshakeOutcome
+handshake_of_relay(int socket, uint64_t deadline_ns)
+{
+	uint8_t outcome = HANDSHAKE_ABANDONED;
+
+	if (recv(socket, &outcome, 1, MSG_DONTWAIT) < 0 && (errno == EAGAIN || errno == EINTR))
+		return clock_os.monotonic_ns(&clock_os) < deadline_ns ? HANDSHAKE_WAITS : HANDSHAKE_REFUSED;
+	return outcome > HANDSHAKE_WAITS && outcome <= HANDSHAKE_RESUMED ? outcome
+																	 : HANDSHAKE_ABANDONED;
+}
+
+Status
+session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns)
+{
+	HandshakeOutcome outcome;
+
+	if (connection->transport == TRANSPORT_PLAIN)
+		return RUSD_OK;
+	outcome = connection->listener == LISTENER_METRICS
+				  ? handshake_of_relay(connection->socket, deadline_ns)
+				  : handshake_advance(connection, stream, deadline_ns);
+	if (outcome == HANDSHAKE_WAITS)
 		return RUSD_AGAIN;
-	if (stream->has_tls ? !report_handshake(connection->peer, stream, status) : status != RUSD_OK)
+	count(my_area, COUNTER_TLS_REFUSED, outcome == HANDSHAKE_REFUSED);
+	count(my_area, COUNTER_TLS_HANDSHAKES, outcome == HANDSHAKE_FULL);
+	count(my_area, COUNTER_TLS_RESUMED, outcome == HANDSHAKE_RESUMED);
+	if (!handshake_has_succeeded(outcome))
 		return RUSD_INVALID;
 	atomic_store_explicit(&my_area->established, my_generation, memory_order_relaxed);
 	return RUSD_OK;

@@ -95,11 +95,10 @@ session_read_clock(Session *session)
  * If a TLS port serves both HTTP and gRPC, etcd uses Go's HTTP server, which sends no keepalive
  * pings, and speaks HTTP/2 only if ALPN has agreed on it.  rusd does the same.
  */
-static NetLimits
-net_limits(const Session *session)
+NetLimits
+session_net_limits(Serves serves, const Stream *stream)
 {
-	Serves serves = session->from->serves;
-	bool tls = session->stream.has_tls;
+	bool tls = stream->has_tls;
 	/*
 	 * In etcd, a TLS port that serves only gRPC uses the gRPC server, and not Go's HTTP server.
 	 */
@@ -128,7 +127,7 @@ net_limits(const Session *session)
 		.no_grpc = serves == SERVES_HTTP,
 		.secured = tls,
 		.http1_only = my_listener == LISTENER_PEER || (serves == SERVES_HTTP && !tls) ||
-					  (tls && strcmp(stream_protocol(&session->stream), "h2") != 0),
+					  (tls && strcmp(stream_protocol(stream), "h2") != 0),
 		.http2_only = serves == SERVES_GRPC,
 		.header_list_max = tls ? TLS_HEADER_LIST_MAX : 0,
 	};
@@ -179,7 +178,7 @@ set_up_session(Session *session)
 {
 	const NetMethods methods = {
 		.arg = &my_listener, .find_method = rpc_find_method, .unknown_method = rpc_unknown_method};
-	NetLimits limits = net_limits(session);
+	NetLimits limits = session_net_limits(session->from->serves, &session->stream);
 	uint64_t memory = my_shm->layout.backend_memory;
 	char name[CERTIFIED_NAME_BYTES];
 	Status status;
@@ -425,6 +424,18 @@ end_receiving(Session *session)
 	session->lost |= session->phase != SESSION_SERVES || net_session_eof(session->net);
 }
 
+/* [session-12] Like stream_read(), but in_buffer gets a request that this process has composed. */
+static ssize_t
+read_from_relay(Session *session)
+{
+	PageRequest request;
+	ssize_t got = stream_read(&session->stream, (uint8_t *) &request, sizeof(request));
+
+	if (got != sizeof(request))
+		return Min(got, 0);
+	return (ssize_t) page_request_text(request, (char *) in_buffer, sizeof(in_buffer));
+}
+
 /*
  * Reads once.  If the client has sent more, the next turn reads it.
  *
@@ -435,7 +446,9 @@ static void
 session_receive(Session *session)
 {
 	uint64_t most = session_memory_before_read(&session->memory);
-	ssize_t got = stream_read(&session->stream, in_buffer, Min(most, sizeof(in_buffer)));
+	ssize_t got = unlikely(my_listener == LISTENER_METRICS)
+					  ? read_from_relay(session)
+					  : stream_read(&session->stream, in_buffer, Min(most, sizeof(in_buffer)));
 	LineInput input;
 	Status status;
 

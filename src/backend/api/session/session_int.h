@@ -85,6 +85,28 @@ typedef struct Session
 	uint8_t *output;    /* NULL while there is nothing to send */
 } Session;
 
+/* A relay reports this to the backend in one byte. */
+typedef enum HandshakeOutcome
+{
+	HANDSHAKE_WAITS,
+	HANDSHAKE_ABANDONED,
+	HANDSHAKE_REFUSED,
+	HANDSHAKE_PLAIN,
+	HANDSHAKE_FULL,
+	HANDSHAKE_RESUMED
+} HandshakeOutcome;
+
+static inline bool
+handshake_has_succeeded(HandshakeOutcome outcome)
+{
+	return outcome >= HANDSHAKE_PLAIN;
+}
+
+/* The part of session_handshake() that needs no shared memory. */
+extern HandshakeOutcome handshake_advance(const Connection *connection, Stream *stream,
+										  uint64_t deadline_ns);
+extern NetLimits session_net_limits(Serves serves, const Stream *stream);
+
 /* The first thing that a backend does: it keeps the right to write `places` slots from my_slot on. */
 extern void session_give_up_rights(uint32_t places);
 /*

@@ -108,6 +108,8 @@ procinfo_publish(Shm *shm, pid_t postmaster)
 	int32_t previous = 0;
 
 	procinfo_add(&info, postmaster, true);
+	for (int i = 0; i < RELAYS_MAX; i++)
+		procinfo_add(&info, atomic_load(&shm->requests->relay_pids[i]), false);
 	for (uint32_t slot = 0; slot < shm->layout.slot_count; slot++)
 	{
 		const SlotHead *head = &shm->heads[slot];

@@ -123,6 +123,18 @@ process_title_hide(const char *(*find_secret)(const char *before, const char *te
 	}
 }
 
+void
+process_erase_environment(void)
+{
+	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
+	{
+		/* Parameters may point into their variables, and log lines need the time zone. */
+		if (strncmp(*entry, "ETCD_", 5) != 0 && strncmp(*entry, "RUSD_", 5) != 0 &&
+			strncmp(*entry, "TZ", 2) != 0)
+			explicit_bzero(*entry, strlen(*entry));
+	}
+}
+
 /* ==== the process ==== */
 
 #define YIELDING_NICE 10

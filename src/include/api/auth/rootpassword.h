@@ -16,6 +16,8 @@ must_check extern bool root_password_load(bool allows_empty_path);
 
 /* Returns the bcrypt hash, or NULL if no password is configured. */
 extern const char *root_password_hash(void);
+/* Erases the hash from this process. */
+extern void root_password_forget(void);
 
 /* Raises or clears CONDITION_ROOT_PASSWORD_MISMATCH.  Called periodically; may run bcrypt. */
 extern void root_password_watch(void);

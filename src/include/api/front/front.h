@@ -27,6 +27,21 @@ typedef struct FrontPeerPage
 
 extern FrontPeerPage front_peer_page;
 
+/* All that a backend learns of a request to the metrics port.  Every bit pattern is valid. */
+typedef struct PageRequest
+{
+	uint8_t path;
+	uint8_t is_get;
+	uint16_t parameters; /* a bit for each one that the query has */
+} PageRequest;
+
+/* The next three need no shared memory. */
+extern PageRequest page_request_of(NetHttp *http);
+/* Writes an HTTP/1.1 request with the same meaning, of less than 1 KiB.  Returns its length. */
+extern size_t page_request_text(PageRequest request, char *text, size_t size);
+/* Responds and returns true if the path is not in its canonical form. */
+extern bool front_redirect(NetHttp *http, bool is_client);
+
 /* `budget` is the backend's share of --backend-memory. */
 extern Status front_create(Shm *shm, uint32_t slot, PageAccess *access, MemoryBudget *budget,
 						   Rpc **result);

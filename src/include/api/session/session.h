@@ -65,6 +65,18 @@ typedef struct PassedConnection
 } PassedConnection;
 
 /*
+ * A message to a metrics relay.  It carries the sockets to a client and to its backend, or else a
+ * descriptor for tls_contexts_import().
+ */
+typedef struct RelayMessage
+{
+	uint64_t sent_ns; /* must come first: the postmaster peeks at it */
+	bool is_tls_update;
+	uint32_t tls_version;
+	Connection connection;
+} RelayMessage;
+
+/*
  * Makes a Stream for an accepted connection.  If the connection has TLS, performs the handshake,
  * and then erases the private keys from this process.  Returns false if the connection was refused
  * and logged, if the client has gone, or if the node stops.
@@ -83,5 +95,7 @@ does_not_return extern void session_main(const Connection *connection, const Str
 
 /* Serves the connections that arrive over the channel, until SIGTERM. */
 does_not_return extern void session_main_pooled(const Connection *channel);
+/* The same for a metrics relay, until it is killed.  It has inherited `tls_version`. */
+does_not_return extern void session_main_relay(int channel, uint32_t tls_version);
 
 #endif /* SESSION_H */

@@ -77,6 +77,8 @@ extern void process_title_hide(const char *(*find_secret)(const char *before, co
  * process_title() overwrites their old memory, which ps shows.
  */
 extern void process_title_init(int argc, char **argv);
+/* Erases the variables of other programs, such as bucket credentials.  Needs process_title() too. */
+extern void process_erase_environment(void);
 
 /* Set by SIGTERM.  Every loop checks this, and ends at the next safe point. */
 extern volatile int stop_requested;

@@ -53,6 +53,8 @@ typedef struct ShmExpiry
 	_Atomic int64_t renewal_due;
 } ShmExpiry;
 
+#define RELAYS_MAX 2 /* metrics relays: one for plaintext, one for TLS */
+
 typedef struct ShmRequests
 {
 	/*
@@ -144,6 +146,8 @@ typedef struct ShmRequests
 	_Atomic uint32_t links_made;
 	/* Written by the postmaster.  Rises while it works; raft watches it (consensus/tell.c). */
 	_Atomic uint32_t postmaster_progress;
+	/* Written by the postmaster, for the process metrics.  Relays have no slots.  0: none. */
+	_Atomic int32_t relay_pids[RELAYS_MAX];
 	/*
 	 * Written by raft.  This is the number of pages that a refused proposal needs, or 0 if none was
 	 * refused.  The applier frees pages until RootState.pages_free is that high, and may end the

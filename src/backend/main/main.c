@@ -60,6 +60,9 @@ main(int argc, char **argv)
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
+	if (!forbid_core_dumps())
+		log_warn("could not disable core dumps, which would contain data and keys",
+				 LOG_ERRNO(errno));
 	if (!call_is_survivable(SYS_memfd_create) || !call_is_survivable(SYS_pipe2))
 	{
 		log_error("a system call filter forbids memfd_create or pipe2, which rusd needs: add "

@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -379,28 +378,12 @@ static uint64_t checkpoint_asked; /* number of the last checkpoint that was aske
 static void wait_for_events(const sigset_t *while_waiting);
 static bool postmaster_advance(void);
 
-/*
- * Memory has secrets that must not get onto a disk.  The limit is 1 byte, because a kernel that
- * passes core dumps to a program ignores every other limit, even 0.
- */
-static void
-forbid_core_dumps(void)
-{
-#ifndef RUSD_DEBUG
-	struct rlimit limit = {.rlim_cur = 1, .rlim_max = 1};
-
-	if (setrlimit(RLIMIT_CORE, &limit) != 0)
-		log_debug("could not change the core dump limit", LOG_ERRNO(errno));
-#endif
-}
-
 /* Returns the exit status. */
 static int
 run_node(void)
 {
 	sigset_t while_waiting;
 
-	forbid_core_dumps();
 	/* Before the takeover's processes, which need the keys too: a pipe can be read only once. */
 	if (!tls_contexts_read_pipes() || tokens_configure() != RUSD_OK)
 		return 1;
@@ -541,6 +524,7 @@ wait_ms(void)
 static void
 look_now_and_then(void)
 {
+	static uint64_t counted_ns;
 	static uint64_t told_ns; /* when the lines that were left out were last counted in the log */
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 
@@ -554,6 +538,11 @@ look_now_and_then(void)
 		(void) tls_contexts_look();
 	}
 	logging_look();
+	if (now - counted_ns >= NS_PER_S)
+	{
+		counted_ns = now;
+		procinfo_publish_descriptors(node.shm);
+	}
 	if (now - told_ns >= LOG_LOOK_MS * NS_PER_MS)
 	{
 		told_ns = now;

@@ -452,6 +452,8 @@ main(int argc, char **argv)
 		printf("rusd_witness " RUSD_VERSION_STRING "\nOpenSSL: %s\n", tls_library_version());
 		return 0;
 	}
+	if (!forbid_core_dumps())
+		perror("rusd_witness: could not disable core dumps");
 	if (!read_options(argv, &witness.settings))
 	{
 		witness_print_usage(stderr);

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -84,19 +85,38 @@ count_one(void *arg, int folder, const char *name)
 	return true;
 }
 
+static uint32_t
+count_descriptors(pid_t pid)
+{
+	char path[64];
+	struct stat about;
+	uint32_t count = 0;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", (int) pid);
+	/* Since Linux 6.2 the size is their number, and needs no permission to read the directory. */
+	if (stat(path, &about) == 0 && about.st_size > 0)
+		return (uint32_t) about.st_size;
+	(void) fs_each(AT_FDCWD, path, count_one, &count);
+	return count;
+}
+
 void
 procinfo_add(ProcInfo *info, pid_t pid, bool with_children)
 {
-	char path[64];
-	uint32_t count = 0;
+	uint32_t count;
 
 	if (pid <= 0)
 		return;
 	add_memory(info, pid);
 	add_time(info, pid, with_children);
-	snprintf(path, sizeof(path), "/proc/%d/fd", (int) pid);
-	(void) fs_each(AT_FDCWD, path, count_one, &count);
+	count = count_descriptors(pid);
 	info->open_fds = Max(info->open_fds, count);
+}
+
+void
+procinfo_publish_descriptors(Shm *shm)
+{
+	atomic_store(&shm->requests->postmaster_descriptors, count_descriptors(getpid()));
 }
 
 void
@@ -108,6 +128,8 @@ procinfo_publish(Shm *shm, pid_t postmaster)
 	int32_t previous = 0;
 
 	procinfo_add(&info, postmaster, true);
+	if (info.open_fds == 0)
+		info.open_fds = atomic_load(&shm->requests->postmaster_descriptors);
 	for (int i = 0; i < RELAYS_MAX; i++)
 		procinfo_add(&info, atomic_load(&shm->requests->relay_pids[i]), false);
 	for (uint32_t slot = 0; slot < shm->layout.slot_count; slot++)

@@ -25,5 +25,10 @@ typedef struct ProcInfo
 extern void procinfo_add(ProcInfo *info, pid_t pid, bool with_children);
 /* Samples all processes for /metrics.  For the collector, and for the postmaster before it forks. */
 extern void procinfo_publish(Shm *shm, pid_t postmaster);
+/*
+ * For the postmaster, whose accept queue needs the most descriptors.  Before Linux 6.2, only root
+ * and the process itself can count those of a process that is not dumpable.
+ */
+extern void procinfo_publish_descriptors(Shm *shm);
 
 #endif /* ACTIVITY_PROCINFO_H */

@@ -1,6 +1,6 @@
 /*
  * init.h
- *	  Signal handling that every program sets up first.
+ *	  Signal and core dump handling that every program sets up first.
  *
  * src/include/base/port/init.h
  */
@@ -8,6 +8,8 @@
 #define PORT_INIT_H
 
 #include <signal.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 static void
@@ -43,6 +45,22 @@ static inline void
 survive_file_size_limit(void)
 {
 	(void) signal(SIGXFSZ, do_nothing_on_signal);
+}
+
+/*
+ * Memory has secrets that must not reach a disk.  Only the dumpable flag stops a core_pattern that
+ * names a socket.  exec() resets it, so the limit remains for other programs: 1 byte, because the
+ * kernel ignores any other limit for a pipe.  Returns false with errno.
+ */
+static inline bool
+forbid_core_dumps(void)
+{
+#ifdef RUSD_DEBUG
+	return true;
+#else
+	(void) setrlimit(RLIMIT_CORE, &(struct rlimit){.rlim_cur = 1, .rlim_max = 1});
+	return prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0;
+#endif
 }
 
 #endif /* PORT_INIT_H */

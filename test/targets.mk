@@ -55,6 +55,7 @@ $(call suite, check-mixed,                all $(RELEASES),  test/cluster/mixed.p
 
 # $(call cluster,NAME,FILES IN test/cluster)
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
+$(call cluster, access,       access relay)
 $(call cluster, alerts,       alerts loglines troubles conditions)
 $(call cluster, auto,         auto ownership starting)
 $(call cluster, crash,        torture)

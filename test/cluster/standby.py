@@ -1,0 +1,210 @@
+"""A standby is protected like its source [ctl-13], while users change and across an upgrade.  access.py tries every method on it.
+
+test/cluster/standby.py
+"""
+from __future__ import annotations
+
+import concurrent.futures
+import contextlib
+import struct
+from pathlib import Path
+
+import grpc
+import pytest
+
+from cluster import Cluster
+from follow import Tools, begins, do, revision_of
+from node import Client, Node, Tls, error_of, free_ports, wait_until
+from upgrade import LAST, released
+
+pytestmark = pytest.mark.slow
+
+ROOT = "--user=root:first"
+TAKE = "/rusdpb.Follow/Take"
+VERSIONS, FORGET, USERS = 2, 5, 6
+
+
+@pytest.fixture
+def tools(program, ctl):
+    return Tools(program, ctl, program)
+
+
+@pytest.fixture
+def source(tools):
+    with Node(tools.server, ["--bcrypt-cost=4"]) as node:
+        do(tools, node, "put secret payroll", "user add root:first", "user add plain:plain", "auth enable")
+        yield node
+
+
+def as_root(tools, node, *commands):
+    do(tools, node, *(command + " " + ROOT for command in commands))
+
+
+def catch_up(tools, source, standby, *words):
+    with tools.follow([source], [standby], *words) as command:
+        begins(command)
+
+
+def is_open(standby):
+    with contextlib.closing(Client(standby.endpoint)) as client:
+        error = error_of(client.hash)
+    assert error is None or "user name is empty" in error[1]
+    return error is None
+
+
+def token_of(client, name, password):
+    request = client.message("AuthenticateRequest", name=name, password=password)
+    return client.message("AuthenticateResponse").FromString(client.channel.unary_unary("/rusdpb.Follow/Login")(request.SerializeToString())).token
+
+
+class Observer(grpc.GenericRpcHandler):
+    """A proxy that looks at the standby after each entry with users or keys, where the command could have been killed."""
+
+    def __init__(self, standby):
+        self.standby, self.directory, self.client, self.seen = standby, standby.directory, Client(standby.endpoint).connect(), []
+        self.endpoint = "127.0.0.1:%d" % free_ports(1)[0]
+        self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [self])
+        self.server.add_insecure_port(self.endpoint)
+        self.server.start()
+
+    def close(self):
+        self.server.stop(None).wait()
+
+    def service(self, details):
+        def forward(request, context):
+            try:
+                responses = list(self.client.channel.unary_stream(details.method)(request, metadata=[pair for pair in details.invocation_metadata if pair[0] == "token"]))
+            except grpc.RpcError as error:
+                context.abort(error.code(), error.details())
+            # TakeRequest has the same encoding as the key of a PutRequest.
+            if details.method == TAKE and self.client.message("PutRequest").FromString(request).key[0] in (VERSIONS, FORGET, USERS):
+                self.seen.append("open" if is_open(self.standby) else error_of(self.use_root) or "protected")
+            return iter(responses)
+        return grpc.unary_stream_rpc_method_handler(forward)
+
+    def use_root(self):
+        self.client.metadata = [("token", token_of(self.client, "root", "first"))]
+        self.client.hash()
+
+
+def users_of(node):
+    client = Client(node.endpoint)
+    client.log_in("root", "first")
+
+    def ask(method, **fields):
+        return client.call("Auth/" + method, client.message("Auth%sRequest" % method, **fields))
+    return ({name: list(ask("UserGet", name=name).roles) for name in ask("UserList").users},
+            {name: list(ask("RoleGet", role=name).perm) for name in ask("RoleList").roles})
+
+
+def test_never_open_and_never_locked(tools, source, node):
+    """The users need several entries, and the command's own user comes last among too many administrators for one."""
+    client = Client(source.endpoint)
+    client.log_in("root", "first")
+    for name in ["admin%d" % number for number in range(40)] + ["zed"]:
+        client.call("Auth/UserAdd", client.message("AuthUserAddRequest", name=name, password=name))
+        client.call("Auth/UserGrantRole", client.message("AuthUserGrantRoleRequest", user=name, role="root"))
+    as_root(tools, source, "role add gone", "role add kept", "role grant-permission kept read a", "user grant-role admin2 kept", "user grant-role plain gone")
+    with contextlib.closing(Observer(node)) as observer:
+        catch_up(tools, source, observer, "--user=zed:zed")
+        as_root(tools, source, "user delete admin0", "user revoke-role admin1 root", "user revoke-role admin2 kept", "role delete gone",
+                "role revoke-permission kept a", "role grant-permission kept write b", "user grant-role root kept")
+        catch_up(tools, source, observer, "--user=zed:zed")
+    assert len(observer.seen) > 8 and set(observer.seen) == {"protected"}
+    for login in ([], ["--user=admin0:admin0"], ["--user=admin1:admin1"], ["--user=plain:plain"], ["--user=root:wrong"]):
+        for command in ("follow --switch --lost", "snapshot save %s/stolen.db" % node.directory):
+            assert tools.run([node], *command.split(), *login).returncode != 0, (command, login)
+    as_root(tools, node, "snapshot save %s/saved.db" % node.directory, "endpoint status", "follow --switch --lost")
+    assert users_of(node) == users_of(source)
+
+
+def test_changed_password(tools, source, node):
+    catch_up(tools, source, node, ROOT)
+    client = Client(source.endpoint)
+    client.log_in("root", "first")
+    client.call("Auth/UserChangePassword", client.message("AuthUserChangePasswordRequest", name="root", password="second"))
+    stale = Client(node.endpoint).connect()
+    stale.metadata = [("token", token_of(stale, "root", "first"))]
+    stale.hash()
+    done = tools.run([node], *tools.words([source], node.directory), "--user=root:second")
+    assert done.returncode == 1 and "--dest-user" in done.stderr
+    catch_up(tools, source, node, "--user=root:second", "--dest-user=root:first")
+    assert "invalid auth token" in error_of(stale.hash)[1] and "authentication failed" in error_of(token_of, stale, "root", "first")[1]
+    tools.switch([source], [node], "--user=root:second")
+
+
+def test_disabled_and_enabled(tools, source, node):
+    catch_up(tools, source, node, ROOT)
+    as_root(tools, source, "auth disable")
+    catch_up(tools, source, node, ROOT)
+    assert is_open(node)
+    as_root(tools, node, "member list")
+    do(tools, source, "auth enable")
+    catch_up(tools, source, node, ROOT)
+    assert not is_open(node)
+
+
+def test_entries_of_an_older_command(tools, source, node):
+    """It must neither conclude that the standby was promoted, nor open it."""
+    catch_up(tools, source, node, ROOT)
+    client = Client(node.endpoint).connect()
+    entry = struct.pack("=IIQQII", FORGET, 0, Client(source.endpoint).call("Auth/AuthStatus", client.message("AuthStatusRequest")).header.cluster_id, 0, 0, 0)
+    for metadata in ([], [("token", token_of(client, "root", "first"))]):
+        code, text = error_of(client.channel.unary_unary(TAKE), client.message("PutRequest", key=entry).SerializeToString(), metadata=metadata)
+        assert code == "UNAUTHENTICATED" and "user name is empty" not in text
+    assert not is_open(node)
+
+
+def test_jwt(tools, source, directory):
+    """The standby signs nothing that a source with the same key would accept.  A running command notices the promotion."""
+    Path(directory, "key").write_text("k" * 32)
+    flag = "--auth-token=jwt,sign-method=HS256,priv-key=%s/key,ttl=1h" % directory
+    source.stop()
+    source.flags.append(flag)
+    source.start()
+    with Node(tools.server, [flag]) as standby, tools.follow([source], [standby], ROOT) as command:
+        begins(command)
+        client = Client(source.endpoint)
+        client.metadata = [("token", token_of(Client(standby.endpoint).connect(), "root", "first"))]
+        assert "invalid auth token" in error_of(client.hash)[1]
+        client.metadata = None
+        client.log_in("root", "first")
+        tools.switch([source], [standby], "--auth-jwt-token=" + client.metadata[0][1])
+        assert command.ended() == 0, command.complaints
+
+
+def test_certificate(tools, authority):
+    cert, key = authority.issue("root", ip="127.0.0.1")
+    flags, tls = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"], Tls(authority.cert, cert, key)
+    words = ["--cacert", authority.cert, "--cert", cert, "--key", key]
+    with Node(tools.server, flags, tls=tls) as source, Node(tools.server, flags, tls=tls) as standby:
+        do(tools, source, *(" ".join([command, *words]) for command in ("put a 1", "user add root --no-password", "auth enable")))
+        catch_up(tools, source, standby, *words)
+        assert "user name not found" in error_of(Client(standby.endpoint, Tls(authority.cert, *authority.issue("other"))).hash)[1]
+        tools.switch([source], [standby], *words)
+
+
+def test_upgrade(tools, source):
+    """Each member is protected once it runs this version, and replication continues."""
+    def responds(member):
+        return tools.run([member], ROOT, "member", "list").returncode == 0
+
+    with Cluster(released(LAST), 3) as cluster:
+        cluster.start()
+        members = list(cluster.members.values())
+        for member in members:
+            # The users are copied through an old member first, and then through a new one to old ones.
+            as_root(tools, source, "user add %s:x" % member.name)
+            with tools.follow([source], members[:1], ROOT) as command:
+                begins(command)
+                assert ("upgrade all its members" in command.complaints[0]) == (member is members[0])
+                assert is_open(member)
+                member.stop()
+                member.program = tools.server
+                member.launch()
+                wait_until(lambda member=member: responds(member), "the member is back")
+                assert not is_open(member)
+                as_root(tools, source, "put after " + member.name)
+                wait_until(lambda: {revision_of(one) for one in members} == {revision_of(source)}, "all have the key")
+        tools.switch([source], members, ROOT)
+        assert all(users_of(member) == users_of(source) for member in members)

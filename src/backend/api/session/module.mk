@@ -5,3 +5,4 @@ SERVER_OBJS += src/backend/api/session/secure.o
 SERVER_OBJS += src/backend/api/session/session.o
 SERVER_OBJS += src/backend/api/session/pooled.o
 SERVER_OBJS += src/backend/api/session/relay.o
+SERVER_OBJS += src/backend/api/session/relayhooks.o

@@ -23,35 +23,20 @@
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
 #include "network/tls/contexts.h"
+#include "relayhooks.h"
 #include "session_int.h"
 
 #define RELAY_STREAMS_MAX 16
 #define RELAY_REQUEST_BYTES (32 * 1024)
-#define RELAY_BUFFER_BYTES 8192
 #define RELAY_WRITES_PER_TURN 16
 #define RELAY_ARRIVALS_PER_TURN 64
 #define RELAY_LINGER_NS ((uint64_t) 500 * NS_PER_MS)
 /* Without its backend, a connection counts against no limit.  It gets this long for its output. */
 #define RELAY_ORPHAN_NS ((uint64_t) 5000 * NS_PER_MS)
 
-/* The backend's response to one request. */
-typedef struct RelayResponse
-{
-	NetSource source; /* first, for the casts below */
-	int backend;
-	NetHttp *http;     /* NULL if the client's request has ended */
-	bool is_awaited;   /* it was requested, and has not been passed to net yet */
-	bool is_streaming; /* net has `source` */
-	bool is_starved;   /* `source` waits for the backend */
-	uint64_t unread;   /* bytes of the body that are still to come from the backend */
-	size_t start, end; /* the unused part of `text` */
-	char text[RELAY_BUFFER_BYTES];
-} RelayResponse;
-
 typedef struct Relayed
 {
-	MemoryBudget budget; /* first, for the casts below */
-	size_t memory_used;
+	RelayMemory memory;
 	SessionPhase phase;
 	Connection connection;
 	Stream stream;
@@ -76,53 +61,7 @@ static struct
 	size_t count, capacity;
 } relay;
 
-static bool
-relay_must_wait(ssize_t result)
-{
-	return result < 0 && (errno == EAGAIN || errno == EINTR);
-}
-
 /* ---- responses ---- */
-
-static Status
-relay_body_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *message)
-{
-	const RelayResponse *response = (RelayResponse *) source;
-
-	(void) buffer;
-	(void) max;
-	*message =
-		(NetMessage){.length = response->end - response->start + response->unread, .last = true};
-	return message->length > 0 ? RUSD_OK : RUSD_END;
-}
-
-static Status
-relay_body_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
-{
-	RelayResponse *response = (RelayResponse *) source;
-	ssize_t received;
-
-	if (response->start < response->end)
-	{
-		*got = Min(max, response->end - response->start);
-		memcpy(buffer, response->text + response->start, *got);
-		response->start += *got;
-		return RUSD_OK;
-	}
-	received = recv(response->backend, buffer, Min(max, response->unread), 0);
-	response->is_starved = relay_must_wait(received);
-	if (received <= 0)
-		return response->is_starved ? RUSD_AGAIN : RUSD_IO;
-	*got = (size_t) received;
-	response->unread -= *got;
-	return RUSD_OK;
-}
-
-static void
-relay_body_close(NetSource *source)
-{
-	((RelayResponse *) source)->is_streaming = false;
-}
 
 /*
  * Passes the response to net once it is complete or fills the buffer.  The backend's net has written
@@ -313,23 +252,6 @@ relay_write_client(Relayed *relayed)
 /* ---- phases: each returns false when it is over ---- */
 
 static bool
-relay_memory_take(MemoryBudget *budget, size_t bytes)
-{
-	Relayed *relayed = (Relayed *) budget;
-
-	if (bytes > MEMORY_FREE - relayed->memory_used)
-		return false;
-	relayed->memory_used += bytes;
-	return true;
-}
-
-static void
-relay_memory_give(MemoryBudget *budget, size_t bytes)
-{
-	((Relayed *) budget)->memory_used -= bytes;
-}
-
-static bool
 relay_handshake(Relayed *relayed, uint64_t now_ns)
 {
 	NetLimits limits;
@@ -351,8 +273,8 @@ relay_handshake(Relayed *relayed, uint64_t now_ns)
 	limits.streams_max = Min(limits.streams_max, RELAY_STREAMS_MAX);
 	relayed->phase = SESSION_SERVES;
 	relayed->deadline_ns = UINT64_MAX;
-	return net_session_create(&limits, &(NetMethods){0}, &relayed->budget, now_ns, &relayed->net) ==
-		   RUSD_OK;
+	return net_session_create(&limits, &(NetMethods){0}, &relayed->memory.budget, now_ns,
+							  &relayed->net) == RUSD_OK;
 }
 
 static bool
@@ -455,14 +377,12 @@ relay_add(const RelayMessage *message, int client, int backend)
 	Relayed *relayed = memset(relay_resize(NULL, sizeof(Relayed)), 0, sizeof(Relayed));
 	Line line;
 
-	relayed->budget = (MemoryBudget){.take = relay_memory_take, .give = relay_memory_give};
+	relay_memory_init(&relayed->memory);
 	relayed->phase = SESSION_HANDSHAKE;
 	relayed->deadline_ns = message->sent_ns + TLS_HANDSHAKE_NS;
 	relayed->connection = message->connection;
 	relayed->connection.socket = client;
-	relayed->response.backend = backend;
-	relayed->response.source =
-		(NetSource){.pull = relay_body_pull, .close = relay_body_close, .next = relay_body_next};
+	relay_response_init(&relayed->response, backend);
 	line_set_up(&line, client);
 	line_limit_output(&line, RELAY_BUFFER_BYTES);
 	stream_plain(&relayed->stream, client);

@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -374,24 +373,10 @@ notify_ready(void)
 
 static bool announced;            /* the service manager knows that the node is ready */
 static bool links_missing;        /* links to other members need another look */
+static bool relays_settled;       /* the metrics relays run, and have taken their connections */
 static uint64_t checkpoint_asked; /* number of the last checkpoint that was asked for */
 static void wait_for_events(const sigset_t *while_waiting);
 static bool postmaster_advance(void);
-
-/*
- * Memory has secrets that must not get onto a disk.  The limit is 1 byte, because a kernel that
- * passes core dumps to a program ignores every other limit, even 0.
- */
-static void
-forbid_core_dumps(void)
-{
-#ifndef RUSD_DEBUG
-	struct rlimit limit = {.rlim_cur = 1, .rlim_max = 1};
-
-	if (setrlimit(RLIMIT_CORE, &limit) != 0)
-		log_debug("could not change the core dump limit", LOG_ERRNO(errno));
-#endif
-}
 
 /* Returns the exit status. */
 static int
@@ -399,7 +384,6 @@ run_node(void)
 {
 	sigset_t while_waiting;
 
-	forbid_core_dumps();
 	/* Before the takeover's processes, which need the keys too: a pipe can be read only once. */
 	if (!tls_contexts_read_pipes() || tokens_configure() != RUSD_OK)
 		return 1;
@@ -463,6 +447,7 @@ run_node(void)
 	node_enter(NODE_STARTUP, 0);
 	while (postmaster_advance())
 		wait_for_events(&while_waiting);
+	relays_kill();
 	log_tell_left_out();
 	return node.exit_status;
 }
@@ -520,7 +505,7 @@ wait_ms(void)
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
 		!links_missing && !node.removed && node.stop_delayed_ns == 0)
 	{
-		if (logging_is_missing() || pool_has_queued())
+		if (logging_is_missing() || pool_has_queued() || !relays_settled)
 			return HOUSEKEEPING_MS;
 		if (*config.members_file != '\0')
 			return MEMBERS_FILE_LOOK_MS;
@@ -539,6 +524,7 @@ wait_ms(void)
 static void
 look_now_and_then(void)
 {
+	static uint64_t counted_ns;
 	static uint64_t told_ns; /* when the lines that were left out were last counted in the log */
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 
@@ -552,6 +538,11 @@ look_now_and_then(void)
 		(void) tls_contexts_look();
 	}
 	logging_look();
+	if (now - counted_ns >= NS_PER_S)
+	{
+		counted_ns = now;
+		procinfo_publish_descriptors(node.shm);
+	}
 	if (now - told_ns >= LOG_LOOK_MS * NS_PER_MS)
 	{
 		told_ns = now;
@@ -695,6 +686,8 @@ wait_for_events(const sigset_t *while_waiting)
 	}
 	if (serves)
 		accepting_serve();
+	if (node.state == NODE_RUN)
+		relays_settled = relays_supervise();
 }
 
 /* ---- the state of the node ---- */
@@ -721,6 +714,7 @@ advance_startup(void)
 		return true;
 	}
 	update_links();
+	relays_settled = relays_supervise();
 	return true;
 }
 

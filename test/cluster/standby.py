@@ -13,7 +13,7 @@ import grpc
 import pytest
 
 from cluster import Cluster
-from follow import Tools, begins, do, revision_of
+from follow import Tools, begins, do, restore, revision_of
 from node import Client, Node, Tls, error_of, free_ports, wait_until
 from upgrade import LAST, released
 
@@ -116,6 +116,13 @@ def test_never_open_and_never_locked(tools, source, node):
             assert tools.run([node], *command.split(), *login).returncode != 0, (command, login)
     as_root(tools, node, "snapshot save %s/saved.db" % node.directory, "endpoint status", "follow --switch --lost")
     assert users_of(node) == users_of(source)
+
+
+def test_restored_snapshot(tools, source, node):
+    catch_up(tools, source, node, ROOT)
+    as_root(tools, node, "snapshot save %s/saved.db" % node.directory)
+    restore(tools, node)
+    assert not is_open(node) and "payroll" in tools.run([node], ROOT, "get", "secret").stdout
 
 
 def test_changed_password(tools, source, node):

@@ -29,6 +29,18 @@ inherit_from_backup(Restore *restore)
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
+Status
+inherit_authentication(Restore *restore)
+{
+	const char *meta = schema_bucket_names[SCHEMA_META];
+	Bytes value;
+	Status status = bolt_find(restore->plan->file, meta, SCHEMA_META_STANDBY, &value);
+
+	if (status == RUSD_OK)
+		return store_import_standby_auth(restore->store, value);
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
 void
 inherit_from_entry(Restore *restore, const WalRecordHeader *record, Status verdict)
 {

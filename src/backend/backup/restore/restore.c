@@ -526,6 +526,8 @@ restore_file(Restore *restore)
 	/* A snapshot alone becomes an ordinary cluster, as it does in etcd. */
 	if (status == RUSD_OK && (restore->plan->archive != NULL || restore->plan->feed != NULL))
 		status = inherit_from_backup(restore);
+	else if (status == RUSD_OK)
+		status = inherit_authentication(restore);
 	return status;
 }
 

@@ -86,6 +86,8 @@ extern void restore_release_frames(Restore *restore, uint64_t next_page);
 
 /* inherit.c: before the replay, after each of its entries, and at its end. */
 extern Status inherit_from_backup(Restore *restore);
+/* For a snapshot that becomes an ordinary cluster: a standby's gets its source's protection. */
+extern Status inherit_authentication(Restore *restore);
 extern void inherit_from_entry(Restore *restore, const WalRecordHeader *record, Status verdict);
 extern Status inherit_finish(Restore *restore, Status replayed);
 

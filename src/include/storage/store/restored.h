@@ -23,5 +23,7 @@ extern Status store_find_witness(const Snapshot *snapshot, uint64_t *id, bool *i
 /* The replication state of a standby (ROOT_FOLLOWS), for backups.  See store/write/follow.c. */
 extern Status store_export_standby(const Snapshot *snapshot, Arena *arena, Bytes *record);
 extern Status store_import_standby(Store *store, Bytes record);
+/* Instead, only enables authentication if the source had it. */
+extern Status store_import_standby_auth(Store *store, Bytes record);
 
 #endif /* STORE_RESTORED_H */

@@ -230,6 +230,19 @@ store_import_standby(Store *store, Bytes record)
 	return system_put(store, FOLLOW_RECORD_NAME, (Bytes){0}, record);
 }
 
+Status
+store_import_standby_auth(Store *store, Bytes record)
+{
+	FollowRecord copied;
+
+	if (record.length != sizeof(copied))
+		return RUSD_DAMAGED;
+	memcpy(&copied, record.data, sizeof(copied));
+	if (copied.auth_enabled == 0)
+		return RUSD_OK;
+	return store_import_auth(store, true, Max(copied.auth_revision, store->auth.revision));
+}
+
 /* ---- start ---- */
 
 /*

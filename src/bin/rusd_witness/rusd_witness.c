@@ -52,8 +52,7 @@ typedef struct Witness
 	Settings settings;
 	int directory;
 	TlsContext *context;
-	bool has_skipped_blocks; /* the files of `context` have malformed PEM blocks */
-	struct stat files[3];    /* certificate, key and CA file as last seen */
+	struct stat files[3]; /* certificate, key and CA file as last seen */
 	ListenSocket listeners[LISTENERS_MAX];
 	int listener_count;
 	Client *clients[CLIENTS_MAX];
@@ -161,7 +160,7 @@ read_options(char **argv, Settings *settings)
 /* ---- certificates ---------------------------------------------------------------------------- */
 
 /*
- * Rebuilds the TLS context if a file has changed.  Keeps the old one if the new files are invalid.
+ * Rebuilds the TLS context if a file has changed.  An unusable file keeps its last good version.
  */
 static bool
 witness_load_certificates(Witness *witness)
@@ -183,7 +182,7 @@ witness_load_certificates(Witness *witness)
 						  .max_version = ""};
 	bool is_first = witness->context == NULL, has_changed = is_first;
 	TlsContext *context = NULL;
-	char message[512];
+	TlsReload reload;
 
 	if (settings->secret_file != NULL)
 		tls_options_use_secret(&options, settings->secret_file);
@@ -194,24 +193,22 @@ witness_load_certificates(Witness *witness)
 		if (*paths[i] != '\0')
 			(void) stat(paths[i], &now);
 		has_changed |= now.st_ino != witness->files[i].st_ino ||
-					   now.st_mtim.tv_sec != witness->files[i].st_mtim.tv_sec ||
-					   now.st_mtim.tv_nsec != witness->files[i].st_mtim.tv_nsec;
+					   now.st_ctim.tv_sec != witness->files[i].st_ctim.tv_sec ||
+					   now.st_ctim.tv_nsec != witness->files[i].st_ctim.tv_nsec;
 		witness->files[i] = now;
 	}
 	if (!has_changed)
 		return true;
-	/* A block that has become malformed is probably half-written [tls-7]. */
-	if ((is_first && tls_read_pipes(&options, NULL, message, sizeof(message)) != RUSD_OK) ||
-		tls_context_create(&options, &context, message, sizeof(message)) != RUSD_OK ||
-		(*message != '\0' && !is_first && !witness->has_skipped_blocks))
-	{
-		fprintf(stderr, "rusd_witness: %s\n", message);
-		tls_context_destroy(context);
+	if ((is_first &&
+		 tls_read_pipes(&options, NULL, reload.error, sizeof(reload.error)) != RUSD_OK) ||
+		tls_context_reload(&options, witness->context, TLS_PARTS_ALL, &context, &reload) !=
+			RUSD_OK ||
+		reload.failed_parts != 0)
+		fprintf(stderr, "rusd_witness: %s\n", reload.error);
+	if (context == NULL)
 		return false;
-	}
-	witness->has_skipped_blocks = *message != '\0';
-	if (witness->has_skipped_blocks)
-		fprintf(stderr, "rusd_witness: skipped a malformed PEM block: %s\n", message);
+	if (*reload.skipped != '\0')
+		fprintf(stderr, "rusd_witness: skipped a malformed PEM block: %s\n", reload.skipped);
 	tls_context_destroy(witness->context);
 	witness->context = context;
 	if (!is_first || tls_ignored_setting() == NULL)

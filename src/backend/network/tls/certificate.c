@@ -233,3 +233,24 @@ certificate_set_organization(X509 *certificate, int string_type, const char *org
 	X509_NAME_free(name);
 	return done;
 }
+
+static uint64_t
+certificate_fingerprint(const X509 *certificate)
+{
+	uint8_t digest[EVP_MAX_MD_SIZE];
+	uint64_t result = 0;
+
+	if (certificate != NULL && X509_digest(certificate, EVP_sha256(), digest, NULL) == 1)
+		memcpy(&result, digest, sizeof(result));
+	return result;
+}
+
+uint64_t
+chain_fingerprint(const X509 *leaf, const STACK_OF(X509) * others)
+{
+	uint64_t result = certificate_fingerprint(leaf);
+
+	for (int i = 0; i < sk_X509_num(others); i++)
+		result += certificate_fingerprint(sk_X509_value(others, i));
+	return result;
+}

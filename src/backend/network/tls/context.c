@@ -645,41 +645,114 @@ tls_context_new(const TlsOptions *options)
 	return NULL;
 }
 
-Status
-tls_context_create(const TlsOptions *options, TlsContext **result, char *message,
-				   size_t message_size)
+static Status
+read_part(const TlsOptions *options, uint32_t part, TlsContext *next, char *message, size_t size)
 {
-	TlsContext *context;
+	if (part == TLS_PART_IDENTITY)
+		return tls_load_identity(options, next, message, size);
+	if (part == TLS_PART_CAS)
+		return load_trusted(options, next, message, size);
+	return tls_load_crls(options->crl_file, &next->revoked, message, size);
+}
+
+/* Also discards whatever a failed read_part() has left. */
+static Status
+keep_part(const TlsContext *current, uint32_t part, TlsContext *next)
+{
+	next->skipping_parts |= current->skipping_parts & part;
+	if (part == TLS_PART_IDENTITY)
+		return tls_renewal_undo(current, next);
+	if (part == TLS_PART_CAS)
+		return trust_copy_cas(current, next);
+	sk_X509_CRL_pop_free(next->revoked, X509_CRL_free);
+	next->revoked = NULL; /* trust_pack() copies the serial numbers */
+	return RUSD_OK;
+}
+
+static Status
+load_part(const TlsOptions *options, const TlsContext *current, uint32_t part, TlsContext *next,
+		  TlsReload *reload)
+{
+	char message[512] = "";
+	Status status = read_part(options, part, next, message, sizeof(message));
+
+	if (status == RUSD_OK && *message == '\0')
+		return RUSD_OK;
+	/* A block that has become malformed is probably half-written [tls-7]. */
+	if (status == RUSD_OK && (current == NULL || (current->skipping_parts & part) != 0))
+	{
+		next->skipping_parts |= part;
+		tls_message_add(reload->skipped, sizeof(reload->skipped), "%s", message);
+		return RUSD_OK;
+	}
+	reload->failed_parts |= part;
+	tls_message_add(reload->error, sizeof(reload->error), "%s",
+					*message != '\0' ? message : status_text(status));
+	return current == NULL ? status : keep_part(current, part, next);
+}
+
+Status
+tls_context_reload(const TlsOptions *options, const TlsContext *current, uint32_t parts,
+				   TlsContext **result, TlsReload *reload)
+{
+	uint32_t used = TLS_PART_IDENTITY;
+	TlsContext *next;
 	bool before;
 	Status status;
 
 	tls_set_up_memory();
 	*result = NULL;
-	*message = '\0';
-	context = tls_context_new(options);
+	*reload = (TlsReload){0};
+	/* A secret is identity and trust in one. */
+	if (options->is_secret)
+		current = NULL;
+	next = tls_context_new(options);
+	status = next == NULL ? RUSD_NO_MEMORY : RUSD_OK;
+	if (status == RUSD_OK && next->demands)
+		used |= (options->is_secret ? 0 : TLS_PART_CAS) |
+				(*options->crl_file == '\0' ? 0 : TLS_PART_CRLS);
 	/* The key may also be in the file with the certificates. */
 	before = tls_erase_freed(true);
-	status = context == NULL ? RUSD_NO_MEMORY
-							 : tls_load_identity(options, context, message, message_size);
-	if (status == RUSD_OK && context->demands && !options->is_secret)
-		status = load_trusted(options, context, message, message_size);
-	if (status == RUSD_OK && context->demands && *options->crl_file != '\0')
-		status = tls_load_crls(options->crl_file, &context->revoked, message, message_size);
-	if (status == RUSD_OK && context->demands)
-		status = trust_pack(context);
+	for (uint32_t part = 1; status == RUSD_OK && part <= used; part <<= 1)
+		if ((used & part) != 0)
+			status = current == NULL || (parts & part) != 0
+						 ? load_part(options, current, part, next, reload)
+						 : keep_part(current, part, next);
+	if (status == RUSD_OK && next->demands)
+		status = trust_pack(next, current);
 	if (status == RUSD_OK)
-		status = tls_context_configure(options, context, message, message_size);
+		status = tls_context_configure(options, next, reload->error, sizeof(reload->error));
 	(void) tls_erase_freed(before);
 	if (status != RUSD_OK)
 	{
 		if (status == RUSD_NO_MEMORY)
-			snprintf(message, message_size, "could not create a TLS context: %s",
+			snprintf(reload->error, sizeof(reload->error), "could not create a TLS context: %s",
 					 ERR_peek_error() != 0 ? tls_library_error() : "out of memory");
-		tls_context_destroy(context);
+		reload->failed_parts = TLS_PARTS_ALL;
+		tls_context_destroy(next);
 		return status;
 	}
-	*result = context;
+	*result = next;
 	return RUSD_OK;
+}
+
+Status
+tls_context_create(const TlsOptions *options, TlsContext **result, char *message,
+				   size_t message_size)
+{
+	TlsReload reload;
+	Status status = tls_context_reload(options, NULL, TLS_PARTS_ALL, result, &reload);
+
+	snprintf(message, message_size, "%s", reload.skipped);
+	if (status != RUSD_OK)
+		tls_message_add(message, message_size, "%s", reload.error);
+	return status;
+}
+
+uint64_t
+tls_context_fingerprint(const TlsContext *context)
+{
+	return context == NULL ? 0 : chain_fingerprint(context->certificate, context->chain);
 }
 
 void

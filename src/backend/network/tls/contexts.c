@@ -256,8 +256,8 @@ typedef struct Side
 	int64_t warned_at; /* time of the last warning, in seconds since 1970 */
 	uint32_t version;  /* rises with each new context, and with new keys for its tickets */
 	uint64_t tickets_made_ns;
-	bool has_skipped_blocks; /* the files of `context` have malformed PEM blocks */
-	uint64_t retry_ns;       /* after a failed reload, when to try again; otherwise 0 */
+	uint32_t failed_parts; /* TLS_PART_* that keep an earlier version */
+	uint64_t retry_ns;     /* after a failed reload, when to try again; otherwise 0 */
 } Side;
 
 static Side sides[TLS_SIDE_COUNT] = {
@@ -481,58 +481,77 @@ find_renewal_defect(const Side *side, TlsContext *next)
 	return tls_renewal_defect(side->context, next, usage, hosts);
 }
 
-/* Fails if `next` must not be used.  Sets *defect if it has been given the current certificate. */
-static Status
-check_reload(const Side *side, TlsContext *next, bool is_retry, const char **defect, char *message,
-			 size_t size)
+/* [tls-10] Returns false if `next` must not be used. */
+static bool
+check_renewal(Side *side, TlsContext *next, bool is_retry)
 {
-	/* A block that has become malformed is probably half-written [tls-7]. */
-	if (*message != '\0' && !side->has_skipped_blocks)
-		return RUSD_INVALID;
-	*defect = find_renewal_defect(side, next);
-	if (*defect == NULL)
-		return RUSD_OK;
-	/* New CAs and CRLs take effect regardless.  Without any, a retry has nothing to install. */
-	if (is_retry && compare_bytes(side->context->trust, next->trust) == 0)
-		return RUSD_AGAIN;
+	const char *defect = find_renewal_defect(side, next);
+
+	if (defect == NULL)
+		return true;
+	side->failed_parts |= TLS_PART_IDENTITY;
+	if (!is_retry)
+		log_error("could not reload TLS files: keeping the previous certificate",
+				  LOG_TEXT("for", side->name), LOG_TEXT("cert", side->options.cert_file),
+				  LOG_TEXT("error", defect));
 	if (tls_renewal_undo(side->context, next) == RUSD_OK)
-		return RUSD_OK;
-	tls_message_add(message, size, "out of memory");
-	return RUSD_NO_MEMORY;
+		return true;
+	side->failed_parts = TLS_PARTS_ALL;
+	return false;
+}
+
+static bool
+has_same_credentials(const TlsContext *a, const TlsContext *b)
+{
+	return tls_context_fingerprint(a) == tls_context_fingerprint(b) &&
+		   compare_bytes(a->trust, b->trust) == 0;
 }
 
 /*
- * Makes a new context for a side from its files.  If that fails, the old context stays, and the
- * reason is logged unless this is a retry with the same files.
+ * Returns a side's next context, or NULL if there is nothing to install.  A retry reads only the
+ * files that have failed, and does not log them again.
  */
+static TlsContext *
+read_side(Side *side, bool is_retry, TlsReload *reload)
+{
+	TlsContext *next;
+	bool is_usable =
+		tls_context_reload(&side->options, side->context,
+						   is_retry ? side->failed_parts : TLS_PARTS_ALL, &next, reload) == RUSD_OK;
+
+	if (side->context == NULL)
+	{
+		if (!is_usable)
+			log_error("could not set up TLS", LOG_TEXT("for", side->name),
+					  LOG_TEXT("error", reload->error));
+		return next;
+	}
+	side->failed_parts = reload->failed_parts;
+	if (side->failed_parts != 0 && !is_retry)
+		log_error(
+			"could not reload TLS files: keeping the previous configuration for the unusable ones",
+			LOG_TEXT("for", side->name), LOG_TEXT("error", reload->error));
+	is_usable = is_usable && check_renewal(side, next, is_retry);
+	side->retry_ns = side->failed_parts == 0 ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
+	if (is_usable && (side->failed_parts == 0 || !has_same_credentials(side->context, next)))
+		return next;
+	tls_context_destroy(next);
+	return NULL;
+}
+
+/* Returns true if the side has a new context. */
 static bool
 tls_contexts_load(Side *side, bool is_retry)
 {
-	char message[512];
-	TlsContext *context;
-	Status status = tls_context_create(&side->options, &context, message, sizeof(message));
+	TlsReload reload;
 	bool first = side->context == NULL;
-	const char *defect = NULL;
+	TlsContext *context = read_side(side, is_retry, &reload);
 
-	if (status == RUSD_OK && !first)
-		status = check_reload(side, context, is_retry, &defect, message, sizeof(message));
-	if (status != RUSD_OK)
-	{
-		tls_context_destroy(context);
-		if (first)
-			log_error("could not set up TLS", LOG_TEXT("for", side->name),
-					  LOG_TEXT("error", message));
-		else if (!is_retry)
-			log_error("could not reload TLS files: keeping the previous configuration",
-					  LOG_TEXT("for", side->name), LOG_TEXT("error", message));
-		side->retry_ns = first ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
+	if (context == NULL)
 		return false;
-	}
-	side->has_skipped_blocks = *message != '\0';
-	if (side->has_skipped_blocks)
+	if (*reload.skipped != '\0')
 		log_warn("skipped a malformed PEM block", LOG_TEXT("for", side->name),
-				 LOG_TEXT("error", message));
-	side->retry_ns = defect == NULL ? 0 : clock_os.monotonic_ns(&clock_os) + RETRY_NS;
+				 LOG_TEXT("error", reload.skipped));
 	tls_context_destroy(side->context);
 	side->context = context;
 	side->version++;
@@ -549,10 +568,8 @@ tls_contexts_load(Side *side, bool is_retry)
 				 LOG_BOOL("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
 				 LOG_BOOL("client-cert-auth",
 						  side->options.demand_certificate || *side->options.ca_file != '\0'));
-	else if (defect != NULL)
-		log_error("could not reload TLS files: keeping the previous certificate",
-				  LOG_TEXT("for", side->name), LOG_TEXT("cert", side->options.cert_file),
-				  LOG_TEXT("error", defect));
+	else if (side->failed_parts != 0)
+		log_info("reloaded the usable TLS files", LOG_TEXT("for", side->name));
 	else
 		log_info("reloaded TLS files", LOG_TEXT("for", side->name),
 				 LOG_TEXT("cert", side->options.cert_file));

@@ -94,13 +94,18 @@ Status
 tls_renewal_undo(const TlsContext *current, TlsContext *next)
 {
 	size_t length = current->kept_key.length;
-	uint8_t *key = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	uint8_t *key;
 
-	Assert(next->key == NULL);
+	if (current->certificate == NULL)
+		return RUSD_OK;
+	EVP_PKEY_free(next->key);
+	next->key = NULL;
+	key = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (key == MAP_FAILED)
 		return RUSD_NO_MEMORY;
 	memcpy(key, current->kept_key.data, length);
-	(void) munmap((void *) (uintptr_t) next->kept_key.data, next->kept_key.length);
+	if (next->kept_key.data != NULL)
+		(void) munmap((void *) (uintptr_t) next->kept_key.data, next->kept_key.length);
 	next->kept_key = (Bytes){key, length};
 	X509_free(next->certificate);
 	next->certificate = X509_dup(current->certificate);

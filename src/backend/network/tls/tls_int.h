@@ -49,9 +49,10 @@ struct TlsContext
 	/* The parsed files, until trust_free_parsed().  Verification uses only `trust`. */
 	STACK_OF(X509) * trusted;
 	STACK_OF(X509_CRL) * revoked;
-	Bytes trust;         /* a mapping (trust.c); data is NULL unless the context can verify */
-	uint32_t parsed_cas; /* in the store of ssl_context */
-	char *allowed_cn;    /* allowed common names, separated by commas, or "" if all are allowed */
+	Bytes trust;             /* a mapping (trust.c); data is NULL unless the context can verify */
+	uint32_t parsed_cas;     /* in the store of ssl_context */
+	uint32_t skipping_parts; /* TLS_PART_* whose files had malformed PEM blocks */
+	char *allowed_cn; /* allowed common names, separated by commas, or "" if all are allowed */
 	char *allowed_hostname; /* allowed host names, separated by commas, or "" if all are allowed */
 };
 
@@ -137,7 +138,10 @@ extern int tls_context_export(const TlsContext *context);
 extern TlsContext *tls_context_import(const TlsOptions *options, int file);
 
 /* ---- trust.c ---- */
-must_check extern Status trust_pack(TlsContext *context);
+/* Without CRLs of its own, `context` gets the serial numbers of `previous`, which may be NULL. */
+must_check extern Status trust_pack(TlsContext *context, const TlsContext *previous);
+/* Replaces next->trusted with the CAs in the image of `current`. */
+must_check extern Status trust_copy_cas(const TlsContext *current, TlsContext *next);
 /* A process must call this for a new context before it forks. */
 extern void trust_free_parsed(TlsContext *context);
 /* Prepares ssl_context for verification.  `advertises`: clients are sent the names of the CAs. */
@@ -182,6 +186,8 @@ extern TlsExpiry tls_expiry(const X509 *leaf, const STACK_OF(X509) * others);
  * expires.
  */
 extern int64_t certificate_expires(const X509 *certificate);
+/* A truncated SHA-256 digest for noticing changes.  Both arguments may be NULL. */
+extern uint64_t chain_fingerprint(const X509 *leaf, const STACK_OF(X509) * others);
 /* Sets the subject and the issuer of a self-signed certificate. */
 extern bool certificate_set_organization(X509 *certificate, int string_type,
 										 const char *organization);

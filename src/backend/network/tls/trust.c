@@ -120,8 +120,11 @@ write_image(TlsContext *context, const Bytes *strings, uint32_t ca_count, uint32
 }
 
 Status
-trust_pack(TlsContext *context)
+trust_pack(TlsContext *context, const TlsContext *previous)
 {
+	const TrustImage *kept =
+		context->revoked == NULL && previous != NULL ? image_of(previous) : NULL;
+	uint32_t kept_count = kept != NULL ? kept->serial_count : 0;
 	uint32_t ca_count = (uint32_t) sk_X509_num(context->trusted), serial_count = 0;
 	size_t count;
 	Bytes *strings;
@@ -133,9 +136,11 @@ trust_pack(TlsContext *context)
 		serial_count += (uint32_t) Max(
 			sk_X509_REVOKED_num(X509_CRL_get_REVOKED(sk_X509_CRL_value(context->revoked, i))), 0);
 	count = 2 * (size_t) ca_count + serial_count;
-	strings = OPENSSL_zalloc((count + 1) * sizeof(Bytes));
-	ok = strings != NULL && encode_strings(context, strings, ca_count) &&
-		 write_image(context, strings, ca_count, serial_count);
+	strings = OPENSSL_zalloc((count + kept_count + 1) * sizeof(Bytes));
+	ok = strings != NULL && encode_strings(context, strings, ca_count);
+	for (uint32_t i = 0; ok && i < kept_count; i++)
+		strings[count + i] = image_string(kept, 2 * kept->ca_count + i);
+	ok = ok && write_image(context, strings, ca_count, serial_count + kept_count);
 	for (size_t i = 0; strings != NULL && i < count; i++)
 		OPENSSL_free((void *) (uintptr_t) strings[i].data);
 	OPENSSL_free(strings);
@@ -234,12 +239,38 @@ compare_subject(const TrustImage *image, uint32_t i, const X509_NAME *name)
 	return order;
 }
 
+static X509 *
+parse_ca(const TrustImage *image, uint32_t i)
+{
+	Bytes der = image_string(image, image->ca_count + i);
+
+	return d2i_X509_AUX(NULL, &der.data, (long) der.length);
+}
+
+Status
+trust_copy_cas(const TlsContext *current, TlsContext *next)
+{
+	const TrustImage *image = image_of(current);
+
+	sk_X509_pop_free(next->trusted, X509_free);
+	if ((next->trusted = sk_X509_new_reserve(NULL, (int) image->ca_count)) == NULL)
+		return RUSD_NO_MEMORY;
+	for (uint32_t i = 0; i < image->ca_count; i++)
+	{
+		X509 *ca = parse_ca(image, i);
+
+		if (ca == NULL)
+			return RUSD_NO_MEMORY;
+		(void) sk_X509_push(next->trusted, ca);
+	}
+	return RUSD_OK;
+}
+
 /* Adds a CA to the store.  Returns a reference that the caller must free, or NULL. */
 static X509 *
 add_ca(TlsContext *context, uint32_t i)
 {
-	Bytes der = image_string(image_of(context), image_of(context)->ca_count + i);
-	X509 *ca = d2i_X509_AUX(NULL, &der.data, (long) der.length);
+	X509 *ca = parse_ca(image_of(context), i);
 
 	if (ca != NULL && X509_STORE_add_cert(SSL_CTX_get_cert_store(context->ssl_context), ca) == 1)
 	{

@@ -50,8 +50,8 @@ must_check extern bool tls_contexts_read_pipes(void);
  */
 extern bool tls_contexts_open(void);
 /*
- * Makes new contexts if certificate files have changed.  Returns true if it has made any.  If the
- * new files cannot be used, the old contexts stay.  Also warns once a day of certificates that
+ * Makes new contexts if certificate files have changed.  Returns true if it has made any.  An
+ * unusable file keeps its last good version.  Also warns once a day of certificates that
  * expire soon.
  */
 extern bool tls_contexts_look(void);

@@ -80,6 +80,30 @@ must_check extern Status tls_read_pipes(const TlsOptions *options,
  */
 must_check extern Status tls_context_create(const TlsOptions *options, TlsContext **result,
 											char *message, size_t message_size);
+
+/* The parts of a context that reload independently, as bits. */
+#define TLS_PART_IDENTITY 1U /* certificate and key */
+#define TLS_PART_CAS 2U
+#define TLS_PART_CRLS 4U
+#define TLS_PARTS_ALL 7U
+#define TLS_MESSAGE_BYTES 1024
+
+typedef struct TlsReload
+{
+	uint32_t failed_parts;
+	char error[TLS_MESSAGE_BYTES];   /* names the files of failed_parts, and the reasons */
+	char skipped[TLS_MESSAGE_BYTES]; /* describes malformed PEM blocks of the other parts */
+} TlsReload;
+
+/*
+ * [tls-3] Creates the successor of `current`, reading the files of `parts`.  All other parts, and
+ * those with an unusable file, are copied from `current`.  If that is NULL, every part must load.
+ * On failure, *result is NULL and all parts count as failed.
+ */
+must_check extern Status tls_context_reload(const TlsOptions *options, const TlsContext *current,
+											uint32_t parts, TlsContext **result, TlsReload *reload);
+/* Identifies the context's certificate and chain.  `context` may be NULL. */
+extern uint64_t tls_context_fingerprint(const TlsContext *context);
 /*
  * Erases the private key.  After this no handshake is possible.  A dedicated backend calls it after
  * its handshake.  A process that makes no handshakes must call it when it begins.  The rest of the

@@ -825,6 +825,14 @@ net_link_is_established(const NetLink *link)
 	return link->is_established;
 }
 
+void
+net_link_set_handlers(NetLink *link, const NetLinkHandlers *handlers, uint32_t message_max)
+{
+	link->handlers = *handlers;
+	link->message_max = message_max;
+	link->authority = NULL;
+}
+
 bool
 net_link_is_closed(const NetLink *link)
 {

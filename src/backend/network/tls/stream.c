@@ -214,6 +214,12 @@ stream_peer_name(const Stream *stream, char *buffer, size_t size)
 	return buffer;
 }
 
+uint64_t
+stream_server_fingerprint(const Stream *stream)
+{
+	return chain_fingerprint(NULL, SSL_get_peer_cert_chain(stream->ssl));
+}
+
 void
 stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size)
 {

@@ -173,6 +173,7 @@ tls_verify(X509_STORE_CTX *store_context, void *arg)
 	{
 		error = X509_V_ERR_CERT_REVOKED;
 		certificate = revoked;
+		stream->is_revoked = true;
 	}
 	else if (!is_allowed(stream, certificate) ||
 			 (stream->context->check_address && !comes_from_its_address(stream, certificate)))

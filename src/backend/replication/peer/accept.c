@@ -77,6 +77,7 @@ typedef struct Acceptor
 	bool serves;             /* the other side wants the state of this member */
 	bool has_received;       /* the other side has got the whole state */
 	bool has_ended;
+	bool is_draining; /* the sender has ended the stream, and waits for raft to take the rest */
 	uint64_t lent_to; /* the member that this connection is lent to; 0: it is not lent */
 	bool is_unused;   /* the connection is lent, and the other member has not sent anything */
 	uint64_t begun_ns;
@@ -251,7 +252,8 @@ peer_accept_judge(Acceptor *acceptor)
 		if (status != RUSD_OK)
 			code = status == RUSD_AGAIN ? PEER_CODE_UNKNOWN : PEER_CODE_CORRUPT;
 	}
-	if (code == PEER_CODE_UNKNOWN)
+	/* The hello of a barred member waits, because its certificate may be what lifts the bar. */
+	if (code == PEER_CODE_UNKNOWN || (code == 0 && !peer_revocation_admits(acceptor->hello.from)))
 		return;
 	acceptor->came_ns = 0;
 	if (code == 0)
@@ -293,6 +295,7 @@ peer_accept_on_open(void *arg, const char *path, const NetLinkField *fields, uin
 		peer_accept_refuse(acceptor, PEER_CODE_OTHER, "the connection was lent to another member");
 		return;
 	}
+	peer_revocation_attribute(hello->from);
 	acceptor->members = configuration_count();
 	acceptor->came_ns = clock_os.monotonic_ns(&clock_os);
 	peer_accept_judge(acceptor);
@@ -373,6 +376,8 @@ peer_accept_on_end(void *arg, int grpc_code, const char *text)
 	Acceptor *acceptor = arg;
 
 	acceptor->has_ended = true;
+	acceptor->is_draining = acceptor->is_accepted && grpc_code != NET_LINK_TOO_LONG;
+	acceptor->must_wake |= acceptor->is_draining;
 	if (!acceptor->is_accepted || grpc_code != NET_LINK_TOO_LONG)
 		return;
 	condition_report(my_area, CONDITION_ENTRY_TOO_LARGE, CONDITION_NO_DETAIL,
@@ -392,6 +397,23 @@ is_silent(const Acceptor *acceptor, uint64_t now_ns)
 	if (!acceptor->is_accepted)
 		return !acceptor->is_unused && now_ns - acceptor->begun_ns > HANDSHAKE_NS;
 	return peer_wire_has_timed_out(acceptor->wire, now_ns, (uint64_t) config.raft_read_timeout);
+}
+
+/* [peer-11] The ring is lost when this process exits. */
+static bool
+is_finished(const Acceptor *acceptor)
+{
+	if (acceptor->is_draining)
+		return STAILQ_EMPTY(&acceptor->backlog) && proposal_is_taken(&acceptor->writer);
+	return acceptor->has_ended;
+}
+
+static int
+acceptor_sleep_ms(const Acceptor *acceptor)
+{
+	if (acceptor->is_draining)
+		return PEER_DRAIN_POLL_MS;
+	return acceptor->came_ns != 0 ? DOUBLE_MS : SLEEP_MS;
 }
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -462,15 +484,14 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 			acceptor.is_unused = false;
 		}
 		/* If the link was refused, the loop runs until the refusal is sent. */
-		if (wire->is_lost || (acceptor.has_ended && !is_blocked) || is_silent(&acceptor, now) ||
+		if (wire->is_lost || (is_finished(&acceptor) && !is_blocked) || is_silent(&acceptor, now) ||
 			has_lost_its_place(&acceptor) ||
 			(acceptor.is_accepted && !peer_level_suffices(acceptor.hello.level)))
 			break;
 		/* Sends a ping each second.  The answers tell peer_find_double() that the member lives. */
 		if (acceptor.is_accepted)
 			peer_wire_ping(wire, now);
-		peer_wire_wait(wire, is_blocked, acceptor.came_ns != 0 ? DOUBLE_MS : SLEEP_MS,
-					   WAIT_EVENT_PEER_RECEIVE);
+		peer_wire_wait(wire, is_blocked, acceptor_sleep_ms(&acceptor), WAIT_EVENT_PEER_RECEIVE);
 		if (acceptor.came_ns != 0 && !acceptor.has_ended)
 			peer_accept_judge(&acceptor);
 		backlog_drain(&acceptor);

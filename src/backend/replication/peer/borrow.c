@@ -157,7 +157,7 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 	Stream local;
 	uint64_t lender = read_lender(wire, address);
 
-	if (lender == 0)
+	if (lender == 0 || !peer_revocation_admits(lender))
 		return;
 	if (listener < 0)
 	{

@@ -75,6 +75,19 @@ peer_bind_own_address(int file, int family)
 	return true;
 }
 
+Status
+peer_handshake(PeerWire *wire, const ConfigUrl *url, const OutboundWait *wait)
+{
+	TlsContext *context = tls_contexts_get(TLS_TO_PEERS);
+	uint64_t own = tls_context_fingerprint(context); /* a wait may replace the context */
+	Status status = outbound_handshake(&wire->stream, context, config_url_host(url), "h2", wait);
+
+	/* The factor tells the two ends apart. */
+	if (status == RUSD_OK)
+		wire->credentials = (2 * own + stream_server_fingerprint(&wire->stream)) | 1;
+	return status;
+}
+
 static Status
 connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 {
@@ -109,8 +122,10 @@ connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 							 "this member has no certificates for peer connections");
 	dial.event = WAIT_EVENT_HANDSHAKE;
 	dial.wait.deadline = outbound_now() + (int64_t) TLS_HANDSHAKE_NS;
-	status = outbound_handshake(&wire->stream, tls_contexts_get(TLS_TO_PEERS),
-								config_url_host(route->url), "h2", &dial.wait);
+	status = peer_handshake(wire, route->url, &dial.wait);
+	/* Other URLs are only hints, and may belong to other members. */
+	if (wire->stream.is_revoked && route->url < route->places.urls + route->places.stored_count)
+		peer_revocation_found();
 	if (status == RUSD_TIMEOUT)
 		*error = "handshake timed out";
 	return status;
@@ -130,7 +145,8 @@ peer_reach(PeerRoute *route, PeerWire *wire)
 							 clock_os.monotonic_ns(&clock_os));
 		if (status == RUSD_OK)
 		{
-			peer_revocation_register(&wire->stream);
+			if (!peer_route_has_loan(route))
+				peer_revocation_dialled(&wire->stream, route->to);
 			return RUSD_OK;
 		}
 		if (!stop_requested)
@@ -162,12 +178,38 @@ peer_history_differs(const PeerWire *wire, int grpc_code, const char *text)
 		   term_is_tagged(wire->sent.log_term) == term_is_tagged(identity_log_term(my_shm));
 }
 
+/* The result is valid until the next call. */
+static const PeerHelloText *
+make_hello(const PeerRoute *route, const TransferBase *base, const HistoryIdentity *identity)
+{
+	static PeerHelloText hello;
+	static char urls[LINK_URLS_BYTES];
+
+	peer_places_own(route->access, urls);
+	peer_hello_make(&hello, route->to, urls, base, route->repair_index, identity);
+	return &hello;
+}
+
+Status
+peer_send_hello(const PeerRoute *route, const ConfigUrl *url, const char *path, PeerWire *wire)
+{
+	char authority[CONFIG_URL_SIZE];
+	const PeerHelloText *hello;
+
+	if (!identity_read(my_shm, &wire->sent))
+		return outbound_fail(&wire->stream, RUSD_AGAIN, "this member's history is not known yet");
+	hello = make_hello(route, &(TransferBase){0}, &wire->sent);
+	if (net_link_dial_again(wire->link, config_url_authority(url, authority), path, hello->fields,
+							lengthof(hello->fields)) != RUSD_OK)
+		return outbound_fail(&wire->stream, RUSD_IO, "could not open an HTTP/2 stream");
+	return RUSD_OK;
+}
+
 Status
 peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
 			 const NetLinkHandlers *handlers, uint32_t message_max, PeerWire *wire)
 {
-	static PeerHelloText hello;
-	static char urls[LINK_URLS_BYTES];
+	const PeerHelloText *hello;
 	char authority[CONFIG_URL_SIZE];
 	Status status;
 
@@ -175,10 +217,9 @@ peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
 	{
 		if (!wait_for_identity(&wire->sent))
 			return RUSD_STOPPED;
-		peer_places_own(route->access, urls);
-		peer_hello_make(&hello, route->to, urls, base, route->repair_index, &wire->sent);
-		if (net_link_dial(config_url_authority(route->url, authority), path, hello.fields,
-						  lengthof(hello.fields), handlers, message_max, &wire->link) == RUSD_OK)
+		hello = make_hello(route, base, &wire->sent);
+		if (net_link_dial(config_url_authority(route->url, authority), path, hello->fields,
+						  lengthof(hello->fields), handlers, message_max, &wire->link) == RUSD_OK)
 			break;
 		peer_route_fails(route, "no memory", false);
 		peer_wire_close(wire);

@@ -136,6 +136,11 @@ peer_fetch_on_open(void *arg, const char *path, const NetLinkField *fields, uint
 	(void) path;
 	(void) fields;
 	(void) count;
+	if (!peer_revocation_admits(fetch->from))
+	{
+		fetch->wire.is_lost = true;
+		return;
+	}
 	fetch->is_open = true;
 	fetch->wire.disk_bound_peer = fetch->from;
 	peer_route_leads(&fetch->route);
@@ -149,7 +154,7 @@ peer_fetch_on_message(void *arg, const uint8_t *data, size_t length)
 	const TransferHeader *header;
 	Bytes chunk;
 
-	if (fetch->status != RUSD_OK || fetch->is_whole)
+	if (!fetch->is_open || fetch->status != RUSD_OK || fetch->is_whole)
 		return;
 	fetch->status = transfer_unpack(fetch->unpack, (Bytes){data, length}, &chunk);
 	if (fetch->status != RUSD_OK)

@@ -14,7 +14,7 @@
  *	  dial.c	connects to another member
  *	  route.c	chooses the next address to try
  *	  places.c	collects the URLs where a member may be
- *	  trial.c	tests whether an open link could be reopened
+ *	  trial.c	tests whether an open link could be reopened, and finds renewed certificates
  *	  revocation.c	closes connections whose certificates are revoked
  *	  wire.c	moves bytes between a NetLink and its socket
  *
@@ -29,6 +29,7 @@
 #include "base/port/resolve.h"
 #include "base/utils/config.h"
 #include "network/net/link.h"
+#include "network/outbound/outbound.h"
 #include "network/tls/stream.h"
 #include "replication/consensus/peerframe.h"
 #include "replication/history/identity.h"
@@ -61,6 +62,7 @@ typedef struct PeerWire
 	bool is_paused;       /* backpressure: nothing is read, but pings are still sent */
 	bool is_lost;         /* the connection has to be closed */
 	HistoryIdentity sent; /* what the hello of a dialled connection has said */
+	uint64_t credentials; /* identifies both ends' certificates; 0 unless dialled with TLS */
 } PeerWire;
 
 extern void peer_wire_set_up(int socket);
@@ -85,6 +87,10 @@ extern bool peer_wire_is_silent(PeerWire *wire, uint64_t now_ns);
 /* The longest time that a process may sleep between two calls of peer_wire_is_silent(). */
 #define PEER_WIRE_SLEEP_MS 1000
 extern void peer_wire_close(PeerWire *wire);
+/* Closes a second connection of this process, which is not registered with revocation.c. */
+extern void peer_wire_discard(PeerWire *wire);
+/* Both ends poll at this interval while the previous connection of a link drains [peer-11]. */
+#define PEER_DRAIN_POLL_MS 2
 
 /* ---- hello.c ---- */
 typedef struct PeerHello
@@ -308,8 +314,15 @@ extern bool peer_route_has_loan(const PeerRoute *route);
 extern void peer_route_fails(PeerRoute *route, const char *why, bool is_other);
 /* The caller reports that the member has accepted a link at the current address. */
 extern void peer_route_leads(PeerRoute *route);
+/* Reports that the open link has moved to `url`, which is route->url or one of `places`. */
+extern void peer_route_moved(PeerRoute *route, const PeerPlaces *places, const ConfigUrl *url);
 
 /* ---- dial.c ---- */
+/* Performs the TLS handshake on wire->stream, and sets wire->credentials. */
+extern Status peer_handshake(PeerWire *wire, const ConfigUrl *url, const OutboundWait *wait);
+/* Queues a link's hello on the connection of a trial, whose handlers must be set. */
+extern Status peer_send_hello(const PeerRoute *route, const ConfigUrl *url, const char *path,
+							  PeerWire *wire);
 /*
  * Connects to the next address that works.  The caller then opens a stream, and reports to the
  * route as after peer_connect().  The results are those of peer_connect().
@@ -344,9 +357,16 @@ extern bool peer_bind_own_address(int file, int family);
 
 typedef struct PeerTrial
 {
-	const PeerRoute *route; /* of the open link */
+	PeerRoute *route;     /* of the open link */
+	const PeerWire *wire; /* the open link */
+	bool is_control;      /* runs only after the entries link has found other certificates */
 	/* Serves the open link, sleeping for at most limit_ms.  Returns false to cancel the trial. */
 	bool (*serve_link)(void *arg, int limit_ms);
+	/*
+	 * Moves the link to `next`, which has other certificates, and takes ownership of it.  A failure
+	 * sets next->stream.error and leaves the link as it was.
+	 */
+	Status (*move_link)(void *arg, PeerWire *next, const ConfigUrl *url, const OutboundWait *wait);
 	void *arg;
 	PeerPlaces places;      /* the first stored_count are tried */
 	uint64_t configuration; /* the change count at which `places` was read */
@@ -354,10 +374,12 @@ typedef struct PeerTrial
 	uint64_t tick_ns;
 	uint64_t due_ns;
 	uint32_t failures; /* consecutive */
+	uint64_t hint;     /* the last result of renewal_hint() */
 	bool is_cancelled;
+	bool found_revoked;
 } PeerTrial;
 
-/* Call this when a link has opened, with the first three fields set. */
+/* Call this when a link has opened, with the fields up to `arg` set. */
 extern void peer_trial_reset(PeerTrial *trial);
 /* Call this at least every tick while the link is open. */
 extern void peer_trial_run_if_due(PeerTrial *trial, uint64_t now_ns);
@@ -365,6 +387,14 @@ extern void peer_trial_run_if_due(PeerTrial *trial, uint64_t now_ns);
 /* ---- revocation.c ---- */
 /* Publishes the peer's certificates on this process's connection.  NULL: it has closed. */
 extern void peer_revocation_register(const Stream *stream);
+/* Attributes these certificates to a member. */
+extern void peer_revocation_attribute(uint64_t member_id);
+/* Does both for a connection that this process has dialled, other than a borrowed one. */
+extern void peer_revocation_dialled(const Stream *stream, uint64_t member_id);
+/* Reports that the member that this process dials has presented a revoked certificate. */
+extern void peer_revocation_found(void);
+/* [peer-12] May the connection carry this member's data?  If so, a later bar will close it. */
+extern bool peer_revocation_admits(uint64_t member_id);
 /* Checks all connections of this member against the CRL, if that is due.  Reads the TLS files. */
 extern void peer_revocation_scan(uint64_t now_ns);
 /* Must this process close its connection? */

@@ -7,6 +7,10 @@
  * check them all.  They publish the digest of one revoked chain at a time, and every process with
  * that chain closes its connection.  A torn read or a digest collision costs at most a reconnect.
  *
+ * A member may have other connections, with an earlier certificate or the other one of its pair.  So
+ * the entries link to it also bars the member as a whole while its newest server or client
+ * certificate is revoked [peer-12].
+ *
  * src/backend/replication/peer/revocation.c
  */
 #include "rusd.h"
@@ -23,7 +27,17 @@
 #define ROTATION_NS (3 * INTERVAL_NS)
 #define SERIALS_BYTES sizeof(my_area->link_serials)
 
-static uint64_t own_digest; /* 0 without a CRL or a TLS connection */
+/* The newest certificates that a member has presented in one role. */
+typedef struct Presented
+{
+	uint8_t serials[SERIALS_BYTES];
+	uint64_t secured_ns;
+	bool is_revoked;
+} Presented;
+
+static uint64_t own_digest;            /* 0 without a CRL or a TLS connection */
+static uint64_t admitted_member;       /* 0 without a CRL, or until the connection carries data */
+static Presented as_server, as_client; /* of the member that this process dials */
 
 /* Never 0. */
 static uint64_t
@@ -36,6 +50,10 @@ void
 peer_revocation_register(const Stream *stream)
 {
 	own_digest = 0;
+	if (stream == NULL)
+		admitted_member = 0;
+	atomic_store(&my_area->link_subject, 0);
+	atomic_store(&my_area->link_secured_ns, clock_os.monotonic_ns(&clock_os));
 	memset(my_area->link_serials, 0, SERIALS_BYTES);
 	if (stream == NULL || !stream->has_tls || *config.peer_crl_file == '\0')
 		return;
@@ -44,27 +62,126 @@ peer_revocation_register(const Stream *stream)
 }
 
 void
+peer_revocation_attribute(uint64_t member_id)
+{
+	atomic_store(&my_area->link_subject, member_id);
+}
+
+void
+peer_revocation_dialled(const Stream *stream, uint64_t member_id)
+{
+	peer_revocation_register(stream);
+	peer_revocation_attribute(member_id);
+	as_server = (Presented){.secured_ns = atomic_load(&my_area->link_secured_ns)};
+	memcpy(as_server.serials, my_area->link_serials, SERIALS_BYTES);
+}
+
+void
+peer_revocation_found(void)
+{
+	as_server = (Presented){.secured_ns = clock_os.monotonic_ns(&clock_os), .is_revoked = true};
+}
+
+static bool
+is_listed(const uint8_t *serials)
+{
+	return tls_context_revokes(tls_contexts_get(TLS_TO_PEERS), (Bytes){serials, SERIALS_BYTES});
+}
+
+/* Only a later connection in the same role supersedes a revoked one.  `newest` may be empty. */
+static void
+update_presented(Presented *known, const Presented *newest)
+{
+	/* Another link's scan may have closed the connection already. */
+	known->is_revoked |= is_listed(known->serials);
+	if (!known->is_revoked || newest->secured_ns > known->secured_ns)
+		*known = *newest;
+}
+
+static void
+publish_bar(uint64_t member_id, uint64_t now_ns)
+{
+	uint64_t barred = as_server.is_revoked || as_client.is_revoked ? member_id : 0;
+
+	if (barred != 0)
+		condition_report(my_area, CONDITION_PEER_REFUSED, member_id, now_ns);
+	if (atomic_exchange(&my_area->link_barred, barred) == barred)
+		return;
+	if (barred != 0)
+		log_warn("cutting off a member that has presented a revoked certificate: to keep it out, "
+				 "revoke all its certificates and remove it",
+				 LOG_ID("remote-peer-id", member_id));
+	else
+		log_info("a member that was cut off has valid certificates again",
+				 LOG_ID("remote-peer-id", member_id));
+}
+
+void
 peer_revocation_scan(uint64_t now_ns)
 {
 	static uint64_t due_ns;
-	uint64_t revoked[LINK_SLOTS];
+	uint64_t revoked[LINK_SLOTS], member_id;
+	Presented server, client;
 	uint32_t count = 0;
 
 	if (*config.peer_crl_file == '\0' || now_ns < due_ns)
 		return;
 	due_ns = now_ns + INTERVAL_NS;
+	member_id = atomic_load(&my_shm->heads[my_slot].member_id);
+	server = client = (Presented){0};
 	(void) tls_contexts_look();
 	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
 	{
-		uint8_t serials[SERIALS_BYTES];
+		const BackendArea *area = my_shm->areas[slot];
+		Presented seen, *newest;
+		uint64_t subject;
 
 		if (atomic_load(&my_shm->heads[slot].state) != SLOT_LIVE)
 			continue;
-		memcpy(serials, my_shm->areas[slot]->link_serials, sizeof(serials));
-		if (tls_context_revokes(tls_contexts_get(TLS_TO_PEERS), (Bytes){serials, sizeof(serials)}))
-			revoked[count++] = digest_serials(serials);
+		newest = atomic_load(&my_shm->heads[slot].link) == LINK_ACCEPTED ? &client : &server;
+		seen.secured_ns = atomic_load(&area->link_secured_ns);
+		subject = atomic_load(&area->link_subject);
+		memcpy(seen.serials, area->link_serials, SERIALS_BYTES);
+		seen.is_revoked = is_listed(seen.serials);
+		if (seen.is_revoked)
+			revoked[count++] = digest_serials(seen.serials);
+		if (subject == member_id && seen.secured_ns > newest->secured_ns &&
+			seen.secured_ns <= clock_os.monotonic_ns(&clock_os) &&
+			seen.secured_ns == atomic_load(&area->link_secured_ns))
+			*newest = seen;
 	}
+	update_presented(&as_server, &server);
+	update_presented(&as_client, &client);
+	publish_bar(member_id, now_ns);
 	atomic_store(&my_area->link_revoked, count == 0 ? 0 : revoked[now_ns / ROTATION_NS % count]);
+}
+
+/* Are this connection's certificates revoked, or is the member barred?  `member_id` may be 0. */
+static bool
+is_excluded(uint64_t member_id)
+{
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	{
+		const BackendArea *area = my_shm->areas[slot];
+
+		if (atomic_load(&my_shm->heads[slot].state) == SLOT_LIVE &&
+			atomic_load(&my_shm->heads[slot].link) == LINK_ENTRIES &&
+			((own_digest != 0 && atomic_load(&area->link_revoked) == own_digest) ||
+			 (member_id != 0 && atomic_load(&area->link_barred) == member_id)))
+			return true;
+	}
+	return member_id != 0 && as_server.is_revoked;
+}
+
+bool
+peer_revocation_admits(uint64_t member_id)
+{
+	if (*config.peer_crl_file == '\0')
+		return true;
+	if (is_excluded(member_id))
+		return false;
+	admitted_member = member_id;
+	return true;
 }
 
 bool
@@ -73,19 +190,15 @@ peer_is_revoked(void)
 	static uint64_t due_ns;
 	uint64_t now_ns;
 
-	if (own_digest == 0 || (now_ns = clock_os.monotonic_ns(&clock_os)) < due_ns)
+	if ((own_digest == 0 && admitted_member == 0) ||
+		(now_ns = clock_os.monotonic_ns(&clock_os)) < due_ns)
 		return false;
-	due_ns = now_ns + INTERVAL_NS;
-	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	if (!is_excluded(admitted_member))
 	{
-		if (atomic_load(&my_shm->heads[slot].state) == SLOT_LIVE &&
-			atomic_load(&my_shm->heads[slot].link) == LINK_ENTRIES &&
-			atomic_load(&my_shm->areas[slot]->link_revoked) == own_digest)
-		{
-			log_warn("closing a peer connection: its certificate is revoked",
-					 LOG_TEXT("link", my_area->what));
-			return true;
-		}
+		due_ns = now_ns + INTERVAL_NS;
+		return false;
 	}
-	return false;
+	log_warn("closing a peer connection: its certificate is revoked",
+			 LOG_TEXT("link", my_area->what));
+	return true;
 }

@@ -154,6 +154,18 @@ peer_route_leads(PeerRoute *route)
 				 LOG_TEXT("link", route->link));
 }
 
+void
+peer_route_moved(PeerRoute *route, const PeerPlaces *places, const ConfigUrl *url)
+{
+	if (strcmp(url->text, route->url->text) == 0)
+		return;
+	route->places = *places;
+	route->url = &route->places.urls[url - places->urls];
+	snprintf(route->good, sizeof(route->good), "%s", url->text);
+	resolve_free(route->good_addresses);
+	route->good_addresses = NULL;
+}
+
 /* ---- the next address ------------------------------------------------------------------------ */
 
 static uint32_t

@@ -78,12 +78,33 @@ typedef struct Entries
 	uint64_t failed_index; /* the last entry that was logged as unreadable */
 } Entries;
 
+/* The response to a hello. */
+typedef struct Welcome
+{
+	uint32_t level;
+	uint32_t request_max;
+	bool borrows;
+} Welcome;
+
+/* The state of a link's second stream while the link moves: first the next, then the previous one. */
+typedef struct OtherStream
+{
+	Welcome welcome;
+	bool is_open;
+	bool has_ended;
+	char reason[256];
+} OtherStream;
+
 typedef struct Sender
 {
 	uint64_t to;
 	LinkKind kind;
 	const char *name; /* of the link, in log messages */
+	const char *path;
+	NetLinkHandlers handlers;
 	PeerWire wire;
+	PeerWire previous; /* drains after a move; its link is NULL otherwise */
+	OtherStream other;
 	Entries entries;
 	Held held[HELD_MAX];
 	uint32_t held_count;
@@ -400,6 +421,13 @@ hold_message(Sender *sender, uint64_t depends_on, uint32_t length)
 	sender->held[sender->held_count++] = (Held){depends_on, length, copy};
 }
 
+/* [peer-4] Control messages may overtake each other, so heartbeats do not wait. */
+static bool
+awaits_drain(const Sender *sender)
+{
+	return unlikely(sender->previous.link != NULL) && sender->kind == LINK_ENTRIES;
+}
+
 /*
  * Sends the messages that raft has put into the ring, and those for which the log is flushed now.
  */
@@ -409,6 +437,8 @@ take_messages(Sender *sender)
 	const ShmPositions *positions = my_shm->positions;
 	uint32_t length;
 
+	if (awaits_drain(sender))
+		return;
 	while (net_link_unsent(sender->wire.link) < UNSENT_MAX && (length = next_message(sender)) > 0)
 	{
 		const PeerFrame *frame = (const PeerFrame *) (const void *) sender->assembly.bytes;
@@ -439,7 +469,7 @@ take_messages(Sender *sender)
 static bool
 wait_for_flush(Sender *sender)
 {
-	if (!sender->is_open || sender->held_count == 0)
+	if (!sender->is_open || sender->held_count == 0 || awaits_drain(sender))
 		return false;
 	marks_set(my_shm->flush_marks, my_slot);
 	return atomic_load_explicit(&my_shm->positions->flushed, memory_order_seq_cst) !=
@@ -448,47 +478,71 @@ wait_for_flush(Sender *sender)
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
-static void
-peer_sender_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
+static Welcome
+read_welcome(const NetLinkField *fields, uint32_t count)
 {
-	Sender *sender = arg;
+	return (Welcome){.level = peer_level_of(fields, count),
+					 .request_max = peer_answer_request_max(fields, count),
+					 .borrows = peer_answer_borrows(fields, count)};
+}
+
+/* Tells the other processes about the link's new connection. */
+static void
+publish_connection(Sender *sender, const Welcome *welcome)
+{
 	PeerFrame report = {.kind = LINK_REPORT_UP,
 						.length = sizeof(report),
 						.from = sender->to,
 						.flags = FRAME_REJECT};
-	uint32_t level = peer_level_of(fields, count);
-	bool may_lend;
+	/*
+	 * If others must use TLS to connect to this member, a connection without TLS that it lends
+	 * would be a way around that.
+	 */
+	bool may_lend = welcome->borrows && !peer_route_has_loan(&sender->route) &&
+					(sender->wire.stream.has_tls || tls_contexts_get(TLS_PEERS) == NULL);
+
+	sender->level = welcome->level;
+	atomic_store_explicit(&my_area->link_request_max, welcome->request_max, memory_order_relaxed);
+	atomic_store_explicit(&my_area->link_level, welcome->level, memory_order_relaxed);
+	atomic_store_explicit(&my_area->link_credentials, sender->wire.credentials,
+						  memory_order_relaxed);
+	snprintf(my_area->link_urls, sizeof(my_area->link_urls), "%s",
+			 may_lend ? sender->route.url->text : "");
+	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_release);
+	peer_report(&report, (Bytes){NULL, 0});
+}
+
+static void
+peer_sender_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
+{
+	Sender *sender = arg;
+	Welcome welcome = read_welcome(fields, count);
 
 	(void) path;
-	if (!peer_level_suffices(level))
+	if (!peer_level_suffices(welcome.level))
 	{
 		/* The other program would stop at the first entry that it does not know. */
 		log_warn("a member runs a version of rusd that is too old for this cluster: upgrade rusd "
 				 "on that member",
-				 LOG_ID("remote-peer-id", sender->to), LOG_UNSIGNED("remote-peer-level", level));
+				 LOG_ID("remote-peer-id", sender->to),
+				 LOG_UNSIGNED("remote-peer-level", welcome.level));
 		sender->wire.is_lost = true;
+		return;
+	}
+	if (!peer_revocation_admits(sender->to))
+	{
+		sender->has_ended = true;
+		sender->end_code = 0;
+		snprintf(sender->reason, sizeof(sender->reason), "a certificate of the member is revoked");
 		return;
 	}
 	sender->is_open = true;
 	peer_route_leads(&sender->route);
 	peer_trial_reset(&sender->trial);
-	atomic_store_explicit(&my_area->link_request_max, peer_answer_request_max(fields, count),
-						  memory_order_relaxed);
-	sender->level = level;
-	atomic_store_explicit(&my_area->link_level, level, memory_order_relaxed);
-	/*
-	 * If others must use TLS to connect to this member, a connection without TLS that it lends
-	 * would be a way around that.
-	 */
-	may_lend = peer_answer_borrows(fields, count) && !peer_route_has_loan(&sender->route) &&
-			   (sender->wire.stream.has_tls || tls_contexts_get(TLS_PEERS) == NULL);
-	snprintf(my_area->link_urls, sizeof(my_area->link_urls), "%s",
-			 may_lend ? sender->route.url->text : "");
 	atomic_store_explicit(&my_area->link_up_ns, clock_os.monotonic_ns(&clock_os),
 						  memory_order_relaxed);
-	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_release);
+	publish_connection(sender, &welcome);
 	(void) condition_clear(my_area, CONDITION_HISTORY_MISMATCH);
-	peer_report(&report, (Bytes){NULL, 0});
 	/* Wakes the postmaster: it may have to lend a connection to the other member. */
 	(void) kill(getppid(), SIGURG);
 	/* Scripts of containers start a member, and wait for this text of etcd's. */
@@ -591,6 +645,84 @@ back_off(Sender *sender)
 	sender->retry_ms = Min(sender->retry_ms * 2, RETRY_MAX_MS);
 }
 
+/* ---- moving to another connection [peer-11] ---- */
+
+static void
+other_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
+{
+	OtherStream *other = arg;
+
+	(void) path;
+	other->welcome = read_welcome(fields, count);
+	other->is_open = true;
+}
+
+static void
+other_on_end(void *arg, int grpc_code, const char *text)
+{
+	OtherStream *other = arg;
+
+	(void) grpc_code;
+	other->has_ended = true;
+	snprintf(other->reason, sizeof(other->reason), "%s", text);
+}
+
+static void
+other_on_message(void *arg, const uint8_t *data, size_t length)
+{
+	(void) data;
+	(void) length;
+	other_on_end(arg, 0, "unexpected message");
+}
+
+/* The peer has accepted `next` before the previous stream ends, so it never sees the link down. */
+static Status
+move_link(void *arg, PeerWire *next, const ConfigUrl *url, const OutboundWait *wait)
+{
+	Sender *sender = arg;
+	OtherStream *other = &sender->other;
+	const NetLinkHandlers handlers = {.arg = other,
+									  .on_open = other_on_open,
+									  .on_message = other_on_message,
+									  .on_end = other_on_end};
+	Status status;
+
+	*other = (OtherStream){0};
+	net_link_set_handlers(next->link, &handlers, MESSAGE_MAX);
+	status = peer_send_hello(&sender->route, url, sender->path, next);
+	while (status == RUSD_OK && !other->is_open && !other->has_ended)
+		status = outbound_now() < wait->deadline
+					 ? outbound_exchange(&next->stream, next->link, wait)
+					 : outbound_fail(&next->stream, RUSD_TIMEOUT, OUTBOUND_TIMED_OUT);
+	if (other->has_ended)
+		return outbound_fail(&next->stream, RUSD_INVALID, other->reason);
+	if (status != RUSD_OK)
+		return status;
+	sender->previous = sender->wire;
+	net_link_set_handlers(sender->previous.link, &handlers, MESSAGE_MAX);
+	net_link_finish(sender->previous.link);
+	sender->wire = *next;
+	sender->wire.heard_ns = clock_os.monotonic_ns(&clock_os);
+	net_link_set_handlers(sender->wire.link, &sender->handlers, MESSAGE_MAX);
+	peer_route_moved(&sender->route, &sender->trial.places, url);
+	publish_connection(sender, &other->welcome);
+	return RUSD_OK;
+}
+
+/* The peer closes the previous connection once raft has its messages.  Resets the latch. */
+static void
+drain_previous(Sender *sender)
+{
+	PeerWire *previous = &sender->previous;
+
+	peer_wire_wait(previous, peer_wire_flush(previous), 0, WAIT_EVENT_PEER_SEND);
+	if (previous->is_lost || sender->other.has_ended ||
+		peer_wire_is_silent(previous, clock_os.monotonic_ns(&clock_os)))
+		peer_wire_discard(previous);
+}
+
+/* ---- the event loop ---- */
+
 /* One iteration of the link's event loop.  Returns false once the connection must be closed. */
 static bool
 serve_link(void *arg, int limit_ms)
@@ -600,6 +732,11 @@ serve_link(void *arg, int limit_ms)
 	uint64_t now = clock_os.monotonic_ns(&clock_os);
 	bool is_blocked;
 
+	if (unlikely(sender->previous.link != NULL))
+	{
+		drain_previous(sender);
+		limit_ms = Min(limit_ms, PEER_DRAIN_POLL_MS);
+	}
 	if (wire->is_lost || sender->has_ended || stop_requested)
 		return false;
 	if (sender->kind == LINK_ENTRIES)
@@ -630,13 +767,16 @@ run_link(Sender *sender)
 	wire->heard_ns = clock_os.monotonic_ns(&clock_os);
 	sender->trial.route = &sender->route;
 	sender->trial.serve_link = serve_link;
+	sender->trial.move_link = move_link;
+	sender->trial.wire = wire;
+	sender->trial.is_control = sender->kind == LINK_CONTROL;
 	sender->trial.arg = sender;
 	while (serve_link(sender, PEER_WIRE_SLEEP_MS))
 	{
-		/* Heartbeats must not wait for TLS files or handshakes. */
-		if (sender->is_open && sender->kind == LINK_ENTRIES)
+		if (sender->is_open && sender->previous.link == NULL)
 			peer_trial_run_if_due(&sender->trial, wire->checked_ns);
 	}
+	peer_wire_discard(&sender->previous);
 	(void) condition_clear(my_area, CONDITION_PEER_CANNOT_RECONNECT);
 	/*
 	 * Clear link_is_up before any pause, because other processes trust the data of the link while
@@ -678,10 +818,6 @@ peer_send_main(void)
 	Sender *sender = LARGE_STATIC(Sender);
 	const SlotHead *head = &my_shm->heads[my_slot];
 	const TransferBase nothing = {0};
-	const NetLinkHandlers handlers = {.arg = sender,
-									  .on_open = peer_sender_on_open,
-									  .on_message = peer_sender_on_message,
-									  .on_end = peer_sender_on_end};
 
 	sender->kind = (LinkKind) atomic_load_explicit(&head->link, memory_order_relaxed);
 	if (sender->kind == LINK_LENT)
@@ -690,7 +826,12 @@ peer_send_main(void)
 		peer_witness_main();
 	sender->name = sender->kind == LINK_CONTROL ? "control" : "entries";
 	sender->to = atomic_load_explicit(&head->member_id, memory_order_relaxed);
-	sender->wire.socket = -1;
+	sender->path = sender->kind == LINK_CONTROL ? PEER_PATH_CONTROL : PEER_PATH_ENTRIES;
+	sender->handlers = (NetLinkHandlers){.arg = sender,
+										 .on_open = peer_sender_on_open,
+										 .on_message = peer_sender_on_message,
+										 .on_end = peer_sender_on_end};
+	sender->wire.socket = sender->previous.socket = -1;
 	sender->retry_ms = RETRY_FIRST_MS;
 	atomic_store_explicit(&my_area->counted_member, sender->to, memory_order_relaxed);
 	if (shm_restrict_sender(my_shm, my_slot) != RUSD_OK)
@@ -713,9 +854,8 @@ peer_send_main(void)
 		if (sender->kind == LINK_ENTRIES)
 			peer_revocation_scan(clock_os.monotonic_ns(&clock_os));
 		sender->is_open = sender->has_ended = false;
-		status = peer_connect(&sender->route,
-							  sender->kind == LINK_CONTROL ? PEER_PATH_CONTROL : PEER_PATH_ENTRIES,
-							  &nothing, &handlers, MESSAGE_MAX, &sender->wire);
+		status = peer_connect(&sender->route, sender->path, &nothing, &sender->handlers,
+							  MESSAGE_MAX, &sender->wire);
 		if (status == RUSD_OK)
 			run_link(sender);
 		else if (status == RUSD_NOT_FOUND)

@@ -5,6 +5,7 @@
  * A link outlives the certificates, DNS records and URL that it was opened with [peer-10], which
  * would hide a fault in them until the next restart.  A trial opens a second connection, waits for
  * the server's HTTP/2 settings, and closes it.  It sends no hello, so the peer's links are unaffected.
+ * But if either end has presented other certificates, the link moves to that connection [peer-11].
  *
  * The process sleeps in the event loop of the open link, and polls the trial's sockets in between.
  *
@@ -14,6 +15,7 @@
 
 #include "base/ipc/latch.h"
 #include "base/ipc/root.h"
+#include "base/ipc/slot.h"
 #include "base/utils/log.h"
 #include "network/outbound/outbound.h"
 #include "network/tls/contexts.h"
@@ -53,34 +55,48 @@ poll_trial_socket(const OutboundWait *wait, int socket, int waits, int64_t timeo
 }
 
 static bool
-try_address(PeerTrial *trial, const ConfigUrl *url, const struct addrinfo *address, Stream *stream)
+try_address(PeerTrial *trial, const ConfigUrl *url, const struct addrinfo *address, char *error)
 {
 	const TrialWait waiter = {.wait = {.deadline = outbound_now() + (int64_t) TLS_HANDSHAKE_NS,
 									   .poll_socket = poll_trial_socket},
 							  .trial = trial};
 	const OutboundWait *wait = &waiter.wait;
+	PeerWire next = {0};
+	Stream *stream = &next.stream;
 	Status status = outbound_connect(stream, address, peer_bind_own_address, wait);
-	NetLink *link = NULL;
 
+	next.socket = stream->socket;
 	if (status == RUSD_OK && config_url_has_tls(url))
-		status = outbound_handshake(stream, tls_contexts_get(TLS_TO_PEERS), config_url_host(url),
-									"h2", wait);
-	if (status == RUSD_OK && net_link_connect(url->host, stream->has_tls, 0, &link) != RUSD_OK)
+		status = peer_handshake(&next, url, wait);
+	if (status == RUSD_OK && net_link_connect(url->host, stream->has_tls, 0, &next.link) != RUSD_OK)
 		status = outbound_fail(stream, RUSD_NO_MEMORY, "out of memory");
 	/* In TLS 1.3, only data from the server shows that it has accepted the client's certificate. */
-	while (status == RUSD_OK && !net_link_is_established(link))
+	while (status == RUSD_OK && !net_link_is_established(next.link))
 		status = outbound_now() < wait->deadline
-					 ? outbound_exchange(stream, link, wait)
+					 ? outbound_exchange(stream, next.link, wait)
 					 : outbound_fail(stream, RUSD_TIMEOUT, OUTBOUND_TIMED_OUT);
-	if (link != NULL)
-		net_link_destroy(link);
-	outbound_close(stream);
+	if (status == RUSD_OK && stream->has_tls && next.credentials != trial->wire->credentials)
+	{
+		peer_wire_set_up(next.socket);
+		status = trial->move_link(trial->arg, &next, url, wait);
+		if (status == RUSD_OK)
+		{
+			peer_revocation_dialled(&trial->wire->stream, trial->route->to);
+			log_info("moved a peer link to a connection with the current certificates",
+					 LOG_ID("remote-peer-id", trial->route->to),
+					 LOG_TEXT("link", trial->route->link));
+			return true;
+		}
+	}
+	trial->found_revoked |= stream->is_revoked;
+	memcpy(error, stream->error, STREAM_ERROR_SIZE);
+	peer_wire_discard(&next);
 	return status == RUSD_OK;
 }
 
-/* A failure sets stream->error. */
+/* A failure sets `error`, which has STREAM_ERROR_SIZE bytes. */
 static bool
-try_url(PeerTrial *trial, const ConfigUrl *url, Stream *stream)
+try_url(PeerTrial *trial, const ConfigUrl *url, char *error)
 {
 	struct addrinfo *found = resolve_known(url->host, url->port);
 	/* The open link vouches for its own URL if that involves neither DNS nor TLS. */
@@ -90,12 +106,12 @@ try_url(PeerTrial *trial, const ConfigUrl *url, Stream *stream)
 	if (found == NULL)
 	{
 		resolve_wait_in(yield_to_link, trial);
-		found = config_url_resolve(url, stream->error);
+		found = config_url_resolve(url, error);
 		resolve_wait_in(NULL, NULL);
 	}
 	for (const struct addrinfo *at = found; at != NULL && !works && !trial->is_cancelled;
 		 at = at->ai_next)
-		works = try_address(trial, url, at, stream);
+		works = try_address(trial, url, at, error);
 	resolve_free(found);
 	return works;
 }
@@ -108,15 +124,15 @@ run_trial(PeerTrial *trial)
 	const ConfigUrl *url = route->url;
 	bool was_listed = url < route->places.urls + route->places.stored_count;
 	bool works = false;
-	Stream stream;
+	char error[STREAM_ERROR_SIZE] = "";
 
-	trial->is_cancelled = false;
+	trial->is_cancelled = trial->found_revoked = false;
 	if (!was_listed || trial->places.stored_count == 0)
-		works = try_url(trial, url, &stream);
+		works = try_url(trial, url, error);
 	for (uint32_t i = 0; i < trial->places.stored_count && !works && !trial->is_cancelled; i++)
 	{
 		url = &trial->places.urls[i];
-		works = try_url(trial, url, &stream);
+		works = try_url(trial, url, error);
 	}
 	if (works)
 	{
@@ -125,12 +141,45 @@ run_trial(PeerTrial *trial)
 		if (condition_clear(my_area, CONDITION_PEER_CANNOT_RECONNECT))
 			log_info("new connections to a peer work again", LOG_ID("remote-peer-id", route->to));
 	}
+	else if (!trial->is_cancelled && trial->found_revoked)
+		peer_revocation_found();
 	else if (!trial->is_cancelled && ++trial->failures >= FAILURES_MIN &&
 			 condition_raise(my_area, CONDITION_PEER_CANNOT_RECONNECT, route->to))
 		log_error("could not open a test connection to a peer: keeping the open link, which a "
 				  "restart would lose",
 				  LOG_ID("remote-peer-id", route->to), LOG_TEXT("url", url->text),
-				  LOG_TEXT("error", stream.error));
+				  LOG_TEXT("error", error));
+}
+
+/*
+ * Returns a value whose change suggests a renewal.  For a control link, that is the credentials of the
+ * entries link.  For others, it is the start of the newest link from the peer, which moves its own
+ * links first.
+ */
+static uint64_t
+renewal_hint(const PeerTrial *trial)
+{
+	uint64_t hint = 0;
+
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	{
+		const SlotHead *head = &my_shm->heads[slot];
+		const BackendArea *area = my_shm->areas[slot];
+
+		if (atomic_load(&head->state) != SLOT_LIVE)
+			continue;
+		if (trial->is_control && atomic_load(&head->link) == LINK_ENTRIES &&
+			atomic_load(&head->member_id) == trial->route->to)
+			return atomic_load(&area->link_credentials);
+		if (!trial->is_control && trial->wire->stream.has_tls &&
+			atomic_load(&area->link_member) == trial->route->to)
+		{
+			uint64_t started_ns = atomic_load(&head->started_ns);
+
+			hint = Max(hint, started_ns);
+		}
+	}
+	return hint;
 }
 
 void
@@ -139,6 +188,7 @@ peer_trial_reset(PeerTrial *trial)
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
 
 	trial->failures = 0;
+	trial->hint = renewal_hint(trial);
 	trial->tls_version = tls_contexts_version(TLS_TO_PEERS);
 	trial->tick_ns = now_ns + PEER_TRIAL_TICK_MS * NS_PER_MS;
 	trial->due_ns = now_ns + INTERVAL_NS;
@@ -147,11 +197,22 @@ peer_trial_reset(PeerTrial *trial)
 void
 peer_trial_run_if_due(PeerTrial *trial, uint64_t now_ns)
 {
-	uint64_t configuration;
+	uint64_t configuration, hint;
 
 	/* A member that uses a reverse connection is known to be unable to connect. */
 	if (likely(now_ns < trial->tick_ns) || trial->route->borrows)
 		return;
+	hint = renewal_hint(trial);
+	if (hint != trial->hint)
+		trial->due_ns = 0;
+	trial->hint = hint;
+	/* Heartbeats wait for TLS files only after the entries link has read them and moved. */
+	if (trial->is_control && trial->failures == 0 &&
+		(hint == 0 || hint == trial->wire->credentials || now_ns < trial->due_ns))
+	{
+		trial->tick_ns = now_ns + PEER_WIRE_SLEEP_MS * NS_PER_MS;
+		return;
+	}
 	(void) tls_contexts_look();
 	configuration = atomic_load(&my_shm->configuration->change_count);
 	if (configuration != trial->configuration ||

@@ -227,9 +227,15 @@ peer_wire_is_silent(PeerWire *wire, uint64_t now_ns)
 void
 peer_wire_close(PeerWire *wire)
 {
+	peer_revocation_register(NULL);
+	peer_wire_discard(wire);
+}
+
+void
+peer_wire_discard(PeerWire *wire)
+{
 	if (wire->link != NULL)
 		net_link_destroy(wire->link);
-	peer_revocation_register(NULL);
 	stream_close(&wire->stream);
 	if (wire->socket >= 0)
 		close(wire->socket);

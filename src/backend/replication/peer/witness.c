@@ -200,7 +200,14 @@ begin_call(WitnessClient *client)
 		snprintf(client->error, sizeof(client->error), "%s", client->route.error);
 		return RUSD_IO;
 	}
+	if (!peer_revocation_admits(client->route.to))
+	{
+		snprintf(client->error, sizeof(client->error), "certificate revoked");
+		return RUSD_IO;
+	}
 	peer_route_leads(&client->route);
+	client->trial.route = &client->route;
+	client->trial.wire = &client->wire;
 	peer_trial_reset(&client->trial);
 	return net_link_dial(authority, path, NULL, 0, &handlers, WITNESS_MESSAGE_MAX,
 						 &client->wire.link);
@@ -763,6 +770,24 @@ serve_idle_link(void *arg, int limit_ms)
 	return !client->has_vote_request && !client->wire.is_lost && !stop_requested;
 }
 
+/* No request is in flight.  A check reads the record again, as after any new connection. */
+static Status
+move_idle_link(void *arg, PeerWire *next, const ConfigUrl *url, const OutboundWait *wait)
+{
+	WitnessClient *client = arg;
+	const NetLinkHandlers handlers = {
+		.arg = client, .on_message = on_response, .on_end = on_call_end};
+
+	(void) url;
+	(void) wait;
+	peer_wire_discard(&client->wire);
+	client->wire = *next;
+	net_link_set_handlers(client->wire.link, &handlers, WITNESS_MESSAGE_MAX);
+	client->vote.known = (WitnessStored){.number = 0};
+	client->check_due_ns = 0;
+	return RUSD_OK;
+}
+
 /* Sleeps until there is work, and detects that the witness has closed the connection. */
 static void
 wait_for_work(WitnessClient *client, uint64_t now_ns)
@@ -804,7 +829,7 @@ peer_witness_main(void)
 		fence_main(client);
 	process_title("peer witness %" PRIx64, client->witness_id);
 	snprintf(my_area->what, sizeof(my_area->what), "witness %" PRIx64, client->witness_id);
-	client->trial.route = &client->route;
+	client->trial.move_link = move_idle_link;
 	client->trial.serve_link = serve_idle_link;
 	client->trial.arg = client;
 	client->check = (WitnessCheck){

@@ -119,6 +119,12 @@ extern Status net_link_connect(const char *authority, bool has_tls, uint32_t buf
 							   NetLink **result);
 /* Has the server sent SETTINGS, which proves that it speaks HTTP/2? */
 extern bool net_link_is_established(const NetLink *link);
+/*
+ * Replaces the handlers of a dialled link.  Also prepares a connection of net_link_connect() that has
+ * made no calls for net_link_dial_again().
+ */
+extern void net_link_set_handlers(NetLink *link, const NetLinkHandlers *handlers,
+								  uint32_t message_max);
 /* Has GOAWAY ended the connection?  It lets the calls in progress finish first. */
 extern bool net_link_is_closed(const NetLink *link);
 

@@ -54,8 +54,9 @@ typedef struct Stream
 	 */
 	int read_waits;
 	int write_waits;
-	bool pending; /* stream_read() has more bytes, which were already taken from the socket */
-	bool failed;  /* TLS is broken: nothing can be read or written */
+	bool pending;    /* stream_read() has more bytes, which were already taken from the socket */
+	bool failed;     /* TLS is broken: nothing can be read or written */
+	bool is_revoked; /* the handshake has failed because a CRL lists the other side's chain */
 	/*
 	 * For an accepted connection, the address that it comes from.  For an outgoing one, the host
 	 * that was given to tls_connect().
@@ -108,6 +109,8 @@ extern const char *stream_peer_name(const Stream *stream, char *buffer, size_t s
  * and as many as fit.  Each is a length byte and DER.  The caller must zero the buffer first.
  */
 extern void stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size);
+/* Identifies the certificates that the server has presented to a connecting stream. */
+extern uint64_t stream_server_fingerprint(const Stream *stream);
 
 extern ssize_t tls_read(Stream *stream, uint8_t *buffer, size_t max);
 extern ssize_t tls_write(Stream *stream, const uint8_t *data, size_t length);

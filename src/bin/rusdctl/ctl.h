@@ -300,6 +300,9 @@ extern void *ctl_ask(const char *endpoint, const RpcMethod *method, const Protob
 #define NOT_RUSD "the server does not support this command: it is not rusd, or too old"
 /* Tries all endpoints until --command-timeout has passed.  On failure ends the program. */
 extern void *ctl_call(const RpcMethod *method, const ProtobufCMessage *request);
+/* ctl_call() to remove a member or set its URLs.  Warns if the declared list will reverse that. */
+extern void *member_call_and_warn(const RpcMethod *method, const ProtobufCMessage *request,
+								  uint64_t id, char *const *urls, size_t url_count);
 /* Like ctl_call(), but returns NULL on failure, with the exit status in *status. */
 extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *status,
 						 const char **error);

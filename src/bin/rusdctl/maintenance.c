@@ -215,13 +215,10 @@ member_print_change(const ProtobufCMessage *reply, const Etcdserverpb__ResponseH
 		print_members(reply, header, members, count);
 }
 
-/* Sends a change of an existing member, and prints the result. */
+/* Prints the result of a change to an existing member. */
 static int
-member_change(const RpcMethod *method, const ProtobufCMessage *request, uint64_t id,
-			  const char *done)
+member_changed(const Etcdserverpb__MemberUpdateResponse *reply, uint64_t id, const char *done)
 {
-	const Etcdserverpb__MemberUpdateResponse *reply = ctl_call(method, request);
-
 	member_print_change(&reply->base, reply->header, reply->members, reply->n_members, id, done);
 	return 0;
 }
@@ -381,7 +378,9 @@ run_remove(int argc, char **argv)
 	Etcdserverpb__MemberRemoveRequest request = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
 
 	request.id = member_id(argc, argv);
-	return member_change(&member_remove_method, &request.base, request.id, "removed from");
+	return member_changed(
+		member_call_and_warn(&member_remove_method, &request.base, request.id, NULL, 0), request.id,
+		"removed from");
 }
 
 static int
@@ -391,7 +390,9 @@ run_update(int argc, char **argv)
 
 	request.id = member_id(argc, argv);
 	request.peerurls = peer_urls(&request.n_peerurls);
-	return member_change(&member_update_method, &request.base, request.id, "updated in");
+	return member_changed(member_call_and_warn(&member_update_method, &request.base, request.id,
+											   request.peerurls, request.n_peerurls),
+						  request.id, "updated in");
 }
 
 static int
@@ -400,7 +401,8 @@ run_promote(int argc, char **argv)
 	Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
 
 	request.id = member_id(argc, argv);
-	return member_change(&member_promote_method, &request.base, request.id, "promoted in");
+	return member_changed(ctl_call(&member_promote_method, &request.base), request.id,
+						  "promoted in");
 }
 
 const Command member_group[] = {

@@ -12,10 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/utils/advice.h"
 #include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
 #include "replication/membership/force.h"
 #include "storage/pagecache/checkpoint.h"
+#include "storage/store/declared.h"
 
 /* Both commands wait for elections, so the usual --command-timeout is too short. */
 #define WAIT_NS (60 * NS_PER_S)
@@ -133,7 +135,78 @@ run_member_declare(int argc, char **argv)
 			"up to date; repeat this command to wait for that",
 			list_leaving(last));
 	print_declared(last);
+	if (clears_list)
+		ctl_complain(
+			"Warning: a leader with --initial-cluster-state=auto declares the voters again: "
+			"to prevent that, restart the members with \"existing\" first");
 	return 0;
+}
+
+/* ==== changes that the declared list reverses ==== */
+
+/* Without a quorum, the change itself reports the error, which this must not delay for long. */
+#define SHOW_NS (2 * NS_PER_S)
+
+/* Returns NULL for etcd, and after any other failure. */
+static const Rusdpb__DeclareResponse *
+fetch_declared(void)
+{
+	Rusdpb__DeclareRequest request = RUSDPB__DECLARE_REQUEST__INIT;
+	int64_t timeout = ctl.command_timeout;
+	const Rusdpb__DeclareResponse *reply;
+	const char *error;
+	int status;
+
+	request.show = true;
+	ctl.command_timeout = Min(timeout, SHOW_NS);
+	reply = ctl_attempt(&declare_method, &request.base, &status, &error);
+	ctl.command_timeout = timeout;
+	return reply;
+}
+
+/* Matches by a peer URL, or else by name, like store_match_declared(). */
+static int
+find_declared(const DeclaredList *list, const Etcdserverpb__MemberListResponse *members,
+			  uint64_t id)
+{
+	for (size_t i = 0; i < members->n_members; i++)
+	{
+		const Etcdserverpb__Member *member = members->members[i];
+		int found = DECLARED_NONE;
+
+		if (member->id != id)
+			continue;
+		for (size_t k = 0; k < member->n_peerurls && found == DECLARED_NONE; k++)
+			found = declared_find_url(list, member->peerurls[k]);
+		return found != DECLARED_NONE ? found : declared_find_name(list, member->name);
+	}
+	return DECLARED_NONE;
+}
+
+void *
+member_call_and_warn(const RpcMethod *method, const ProtobufCMessage *request, uint64_t id,
+					 char *const *urls, size_t url_count)
+{
+	const Etcdserverpb__MemberListRequest listing = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	/* These come first, because the endpoint may be the member that is removed. */
+	const Etcdserverpb__MemberListResponse *members = ctl_call(&member_list_method, &listing.base);
+	const Rusdpb__DeclareResponse *declared = fetch_declared();
+	void *reply = ctl_call(method, request);
+	DeclaredList *list = ctl_alloc(sizeof(*list));
+	char error[DECLARED_ERROR_BYTES];
+	int index;
+
+	if (declared == NULL)
+		declared = fetch_declared();
+	if (declared == NULL || *declared->list == '\0' ||
+		!declared_parse(declared->list, list, error) ||
+		(index = find_declared(list, members, id)) == DECLARED_NONE)
+		return reply;
+	if (method == &member_remove_method)
+		ctl_complain("Warning: " ADVICE_STILL_DECLARED);
+	else if (!declared_has_urls(list, index, urls, url_count))
+		ctl_complain("Warning: " ADVICE_DECLARED_ELSEWHERE);
+	return reply;
 }
 
 /* ==== force-new-cluster ==== */

@@ -14,7 +14,9 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
+#include "base/utils/log.h"
 #include "etcdformat/ids/ids.h"
 #include "follow.pb-c.h"
 #include "storage/store/declared.h"
@@ -285,6 +287,7 @@ typedef struct MemberChange
 	char *const *urls;
 	uint8_t *payload; /* the proposal: an EntryHeader, an EntryMember, a name and URLs */
 	size_t length;
+	const char *warning; /* logged on success if the reconciler will reverse the change, or NULL */
 } MemberChange;
 
 typedef struct MemberList
@@ -380,6 +383,14 @@ cluster_member_list(RpcCall *call)
 	return status == RUSD_OK ? answer_from(call, &shared->snapshot, NULL) : status;
 }
 
+static void
+log_reversal(MemberChange *change)
+{
+	if (change->warning != NULL)
+		log_warn(change->warning, LOG_ID("member-id", change->entry.member_id));
+	change->warning = NULL;
+}
+
 /* The applier publishes the change before it replies, so the newest state has it. */
 static Status
 answer_change(RpcCall *call)
@@ -387,6 +398,7 @@ answer_change(RpcCall *call)
 	SharedSnapshot *shared;
 	Status status = snapshot_current(call->rpc, &shared);
 
+	log_reversal(call->state);
 	return status == RUSD_OK ? answer_from(call, &shared->snapshot, call->state) : status;
 }
 
@@ -441,6 +453,37 @@ check_declared(RpcCall *call, const Snapshot *snapshot, const MemberChange *chan
 	return status == RUSD_OK && !is_allowed ? RUSD_MEMBER_NOT_DECLARED : status;
 }
 
+/* Sets change->warning if a removal or update contradicts the declared list. */
+static Status
+find_reversal(RpcCall *call, const Snapshot *snapshot, MemberChange *change)
+{
+	const EntryMember *entry = &change->entry;
+	Roster *roster;
+	Status status;
+
+	change->warning = NULL;
+	if ((entry->action != MEMBER_REMOVE && entry->action != MEMBER_UPDATE) ||
+		atomic_load(&call->rpc->shm->root->declared) == DECLARED_NOT)
+		return RUSD_OK;
+	roster = LARGE_STATIC(Roster);
+	status = store_read_declared(snapshot, &roster->list, NULL);
+	if (status == RUSD_OK)
+		status = store_match_declared(snapshot, roster);
+	for (uint32_t i = 0; status == RUSD_OK && i < roster->count; i++)
+	{
+		const RosterMember *member = &roster->members[i];
+
+		if (member->id != entry->member_id || member->declared == DECLARED_NONE)
+			continue;
+		if (entry->action == MEMBER_REMOVE)
+			change->warning = ADVICE_STILL_DECLARED;
+		else if (!declared_has_urls(&roster->list, member->declared, change->urls,
+									entry->peer_url_count))
+			change->warning = ADVICE_DECLARED_ELSEWHERE;
+	}
+	return status;
+}
+
 /*
  * Checks the change against this member's list of members.  Writes the index of raft's
  * configuration into the entry.  If raft has a newer configuration when it gets the entry, the
@@ -463,6 +506,8 @@ cluster_judge_change(RpcCall *call, MemberChange *change)
 									change->length - sizeof(EntryHeader));
 	if (status == RUSD_OK)
 		status = check_declared(call, &shared->snapshot, change);
+	if (status == RUSD_OK)
+		status = find_reversal(call, &shared->snapshot, change);
 	/* Another change may have been applied since check_change(). */
 	if (status == RUSD_OK)
 		status = reconfig_check(call->rpc, &shared->snapshot, &change->entry);

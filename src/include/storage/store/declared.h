@@ -56,6 +56,9 @@ must_check extern bool declared_parse(const char *text, DeclaredList *list,
 									  char error[DECLARED_ERROR_BYTES]);
 /* Returns the index of the declared member with this URL, or DECLARED_NONE. */
 extern int declared_find_url(const DeclaredList *list, const char *url);
+extern int declared_find_name(const DeclaredList *list, const char *name);
+/* Are these exactly the URLs of the declared member with this index? */
+extern bool declared_has_urls(const DeclaredList *list, int index, char *const *urls, size_t count);
 
 /* A checksum for comparing lists.  It is never 0. */
 extern uint64_t declared_digest(const DeclaredList *list);

@@ -45,7 +45,16 @@ is_valid_name(const char *name)
 	return length > 0 && length <= DECLARED_NAME_MAX && name[0] != ' ' && name[length - 1] != ' ';
 }
 
-static int
+bool
+declared_has_urls(const DeclaredList *list, int index, char *const *urls, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (declared_find_url(list, urls[i]) != index)
+			return false;
+	return count == list->members[index].url_count;
+}
+
+int
 declared_find_name(const DeclaredList *list, const char *name)
 {
 	for (uint32_t i = 0; i < list->count; i++)

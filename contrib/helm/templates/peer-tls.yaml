@@ -2,7 +2,8 @@
 {{- $source := include "rusd.peerSource" . }}
 {{- if eq $source "derived" }}
 # A rendering cannot hold a random secret and be repeatable, so Kubernetes supplies one: the token of
-# an account that has no permissions and that no pod runs as.
+# an account that has no permissions and that no pod runs as. To replace the secret, delete the
+# ServiceAccount: the same account always yields the same token.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-peer-secret") | nindent 2 }}

@@ -16,6 +16,7 @@ import backups
 import images
 import kubeadm
 import releases
+import rotation
 from kube import DIR, LIMIT, REPOSITORY, TAG, attempt, script
 from node import missing
 
@@ -60,6 +61,15 @@ def test_kubeadm(build):
 @pytest.mark.parametrize("name", CASES)
 def test_case(name):
     CASES[name]()
+
+
+def test_rotation_after_leak():
+    rotation.leaked_node()
+
+
+@pytest.mark.parametrize("is_generated", [False, True], ids=["own", "generated"])
+def test_rotation_of_peer_ca(is_generated):
+    rotation.new_peer_ca(is_generated)
 
 
 def test_earlier_chart(ctl):

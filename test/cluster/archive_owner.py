@@ -413,7 +413,18 @@ def test_snapshot_file_names_its_history(site, top):
     assert record.exists()
 
 
-def test_token_is_changed_back(site):
+def test_token_is_changed_and_changed_back(site):
+    pods = started(site, RESTORE)
+    for token in "other", "etcd-cluster":
+        pods.seed.stop()
+        pods.seed.flags.append("--initial-cluster-token=" + token)
+        pods.begin(1)
+        archived(pods.seed, pods.put(b"key-" + token.encode()))
+        assert not any(b"key-other" in content(path) for path in pods.files(".part", 0))
+    assert pods.come_back()[0] == [b"key-etcd-cluster", b"key-other"]
+
+
+def test_successor_with_another_token(site):
     pods = started(site, RESTORE)
     pods.save(b"key-early")
     pods.lose_all()
@@ -421,10 +432,7 @@ def test_token_is_changed_back(site):
     pods.seed.flags.append("--initial-cluster-token=restored")
     pods.begin(1)
     archived(pods.seed, pods.put(b"key-later"))
-    pods.seed.stop()
     pods.seed.flags.pop()
-    pods.begin(1)
-    raises(pods.seed, "archive-failing")
     pods.lose_all()
     pods.launch(pods.seed)
     first, second = pods.histories()

@@ -129,7 +129,8 @@ check_automatic_restore(const char *token)
 	if (restored.status != RUSD_OK)
 		return;
 	for (uint64_t id = restored.history_id + 1; id <= world.history_count; id++)
-		if (!restored.has_warned && world.histories[id].parent == restored.history_id)
+		if (!restored.has_warned && has_files(restored.history_id, token) &&
+			world.histories[id].parent == restored.history_id)
 			owed = writes_with(owed, archived_writes(id, NULL));
 	if (!writes_cover(writes_with(restored.state, world.given_up), owed))
 		violation("no write is passed over", "the token %s restores history %" PRIx64, token,

@@ -124,7 +124,7 @@ run_seed(uint64_t seed)
 	world.bucket = objects_copy(&world.bucket);
 	world.settings = (ArchiveSettings){.kind = &archive_kinds[ARCHIVE_TO_REMOTE],
 									   .storage = objects_storage(&world.bucket),
-									   .restores = true,
+
 									   .quota_bytes = QUOTA_BYTES,
 									   .reserve_bytes = 32 * MIB,
 									   .deposed_ns = 10 * NS_PER_S};

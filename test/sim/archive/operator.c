@@ -26,9 +26,9 @@ each_member(Site *site, void (*act)(Member *member))
 }
 
 static void
-give_up_all_but(uint64_t history_id, Writes kept, const char *token)
+give_up_all_but(uint64_t history_id, Writes kept)
 {
-	world.given_up = writes_with(world.given_up, writes_without(archived_writes(0, token), kept));
+	world.given_up = writes_with(world.given_up, writes_without(archived_writes(0, NULL), kept));
 	for (uint64_t id = 1; id <= world.history_count; id++)
 		world.histories[id].lost_choice |= id != history_id;
 }
@@ -45,7 +45,7 @@ choose(const char *directory)
 		violation("every wait ends", "%s", storage.message);
 		return;
 	}
-	give_up_all_but(created.id, world.histories[created.id].latest, NULL);
+	give_up_all_but(created.id, world.histories[created.id].latest);
 	world.histories[created.id].chosen_ns = world.now_ns;
 	/* The chosen members have yet to archive what their directories cannot restore. */
 	world.given_up = writes_with(
@@ -55,10 +55,10 @@ choose(const char *directory)
 /* ---- restores ---- */
 
 static void
-install(Site *site, const Restored *restored, uint64_t read_ns, const char *token)
+install(Site *site, const Restored *restored, uint64_t read_ns)
 {
 	if (site->target != 0)
-		give_up_all_but(0, restored->state, token);
+		give_up_all_but(0, restored->state);
 	site_found(site, percent(70) ? 1 : SITE_MEMBERS, restored);
 	world.histories[world.history_count].restored_ns = read_ns;
 }
@@ -92,7 +92,7 @@ run_seed(Task *task)
 		}
 		else if (catalog_put_restore(&catalog, built.revision += 1000, "latest"))
 		{
-			install(site, &built, read_ns, site->token);
+			install(site, &built, read_ns);
 			each_member(site, member_start);
 		}
 		catalog_free(&catalog);
@@ -121,7 +121,8 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 	X(RESTART_ALL)                                                                                 \
 	X(WEATHER)                                                                                     \
 	X(BOOTSTRAP)                                                                                   \
-	X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET)   \
+	X(RESTORE)                                                                                     \
+	X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET)              \
 		X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
@@ -207,7 +208,7 @@ replace_site(Step step, Site *site)
 	else if (step != STEP_RESTORE_BY_HAND)
 		site_found(site, percent(60) ? 1 : SITE_MEMBERS, &from);
 	else if ((from = restore_now(source, site->target, PURPOSE_MANUAL)).status == RUSD_OK)
-		install(site, &from, world.now_ns, source);
+		install(site, &from, world.now_ns);
 	if (percent(90))
 		each_member(site, member_start);
 }

@@ -76,7 +76,6 @@ typedef struct ArchiveSettings
 	void (*read_identity)(HistoryIdentity *identity);
 	void (*read_position)(MemberPosition *position);
 	const char *token;
-	bool restores;                   /* --restore-from-archive */
 	char target[CATALOG_NAME_BYTES]; /* see catalog_target(); "" if there is none */
 	uint64_t timeout_ns;             /* --archive-timeout */
 	uint64_t interval_ns;            /* --backup-interval */
@@ -247,7 +246,7 @@ typedef enum Standing
 	STANDING_UNKNOWN,
 	STANDING_CURRENT,
 	STANDING_NEWCOMER, /* an earlier history is current too */
-	STANDING_CONTESTED /* a later one is, or the token has changed */
+	STANDING_CONTESTED /* a later one is */
 } Standing;
 
 /* What the children have found in the archive.  Each starts with the result of the last. */

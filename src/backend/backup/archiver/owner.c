@@ -18,25 +18,16 @@
 #define JUDGE_FIRST_CHECKS 3
 #define JUDGE_EVERY_CHECKS 60
 
-/* Choosing this name also moves the history to the member's present token. */
-static CatalogHistory
-owner_choice(const Destination *place)
-{
-	return catalog_name_history(place->view->history.sequence,
-								catalog_token_digest(place->settings->token), place->history_id);
-}
-
 /* The file tells a restore that there are writes that this directory lacks. */
 SendResult
 owner_refuse(Destination *place, const char *why)
 {
 	const char *directory = place->view->history.name;
 	bool is_flat = *directory == '\0';
-	CatalogHistory choice = is_flat ? place->view->history : owner_choice(place);
 	char name[PART_NAME_BYTES];
 
 	log_error("archiving has stopped",
-			  LOG_TEXT("directory", is_flat ? place->storage.path : choice.name),
+			  LOG_TEXT("directory", is_flat ? place->storage.path : directory),
 			  LOG_TEXT("error", is_flat ? why : OTHER_COPY));
 	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->settings->cluster_id);
 	if (!storage_touch(&place->storage, directory, name))
@@ -52,7 +43,6 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 	ArchiveView *view = place->view;
 	CatalogHistory gone = {
 		.id = place->history_id, .has_record = true, .is_measured = true, .has_backup = true};
-	CatalogHistory choice = owner_choice(place);
 	const CatalogHistory *successor = NULL;
 	MemberPosition position;
 
@@ -66,7 +56,8 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 		log_error("another cluster has replaced this one in --archive-remote, so this member does "
 				  "not campaign: to keep the other's data, stop all members and run rusdctl "
 				  "set-aside on each; to keep this data, stop the other cluster and run " CHOOSE,
-				  LOG_TEXT("directory", choice.name), LOG_TEXT("other-directory", successor->name));
+				  LOG_TEXT("directory", view->history.name),
+				  LOG_TEXT("other-directory", successor->name));
 	view->is_replaced = successor != NULL;
 	return SEND_DONE;
 }
@@ -89,7 +80,6 @@ owner_update_markers(Destination *place, Catalog *catalog)
 	if (!owner_ensure_marker(catalog, MARKER_BEGUN, "") ||
 		(*target != '\0' && !owner_ensure_marker(catalog, MARKER_TARGET, target)))
 		return false;
-	catalog->token = view->history.token;
 	view->rehearsal_failed = catalog_marker_ns(catalog, MARKER_REHEARSAL_FAILED, "") != 0;
 	view->rehearsal_ns = Max(catalog_marker_ns(catalog, MARKER_REHEARSED, ""),
 							 catalog_marker_ns(catalog, MARKER_BEGUN, ""));
@@ -112,21 +102,23 @@ owner_locate(Destination *place, Catalog *catalog)
 {
 	ArchiveView *view = place->view;
 	CatalogHistory *own, found;
+	bool exists;
 	MemberPosition position;
 	bool was_followed = view->is_followed;
 
 	if (!catalog_read(catalog, &place->storage, place->settings->token))
 		return destination_result(place, false);
 	own = catalog_find(catalog, place->history_id);
-	found = own != NULL ? *own
-						: catalog_name_history(catalog->last_sequence + 1, catalog->token,
-											   place->history_id);
+	exists = own != NULL && own->token == catalog->token;
+	found = exists ? *own
+				   : catalog_name_history(catalog->last_sequence + 1, catalog->token,
+										  place->history_id);
 	/* In an emptied bucket, other members may still be writing under the previous name. */
 	if (found.id != view->history.id || found.sequence > view->history.sequence ||
-		(own != NULL && strcmp(found.name, view->history.name) != 0))
+		(exists && strcmp(found.name, view->history.name) != 0))
 		*view =
 			(ArchiveView){.history = found, .lineage = view->lineage, .pause_ns = view->pause_ns};
-	view->exists = own != NULL;
+	view->exists = exists;
 	view->is_followed = false;
 	for (uint32_t i = 0; own != NULL && i < catalog->history_count; i++)
 		view->is_followed |= lineage_follows(catalog, &catalog->histories[i], own);
@@ -137,6 +129,10 @@ owner_locate(Destination *place, Catalog *catalog)
 	place->settings->read_position(&position);
 	if (!view->is_located)
 		view->located_index = position.last_index;
+	/* This may be a copy of the member that uses the former token, so it gets its own directory. */
+	if (!view->is_located && own != NULL && !exists)
+		lineage_add(&view->lineage,
+					(Replaced){own->sequence, own->id, .up_to.index = position.applied.index});
 	view->is_located = true;
 	return destination_result(place, owner_update_markers(place, catalog));
 }
@@ -146,7 +142,7 @@ SendResult
 owner_judge(Destination *place, Catalog *catalog)
 {
 	ArchiveView *view = place->view;
-	CatalogHistory *own = catalog_find(catalog, place->history_id), choice = owner_choice(place);
+	CatalogHistory *own = catalog_find(catalog, place->history_id);
 	uint64_t pulse = catalog_pulse(catalog, view->history.sequence);
 	const CatalogHistory *rival;
 	bool is_replaced;
@@ -155,8 +151,8 @@ owner_judge(Destination *place, Catalog *catalog)
 		view->was_refused)
 		view->quiet_checks = 0;
 	view->pulse = pulse;
-	if (own == NULL || (view->quiet_checks++ >= JUDGE_FIRST_CHECKS &&
-						view->quiet_checks % JUDGE_EVERY_CHECKS != 0))
+	if (!view->exists || (view->quiet_checks++ >= JUDGE_FIRST_CHECKS &&
+						  view->quiet_checks % JUDGE_EVERY_CHECKS != 0))
 		return SEND_DONE;
 	/* Or it will have, so its parent is no rival. */
 	own->has_files = true;
@@ -183,14 +179,7 @@ owner_judge(Destination *place, Catalog *catalog)
 		log_error("two clusters with one --initial-cluster-token archive to this --archive-remote, "
 				  "which prevents an automatic restore: stop the unwanted one, and run " CHOOSE
 				  " with the directory of the other",
-				  LOG_TEXT("directory", choice.name),
+				  LOG_TEXT("directory", view->history.name),
 				  LOG_TEXT("other-directory", rival != NULL ? rival->name : ""));
-	else if (place->settings->restores && choice.token != own->token)
-	{
-		view->standing = STANDING_CONTESTED;
-		log_error("this history is archived under another --initial-cluster-token, which prevents "
-				  "an automatic restore: go back to that token, or run " CHOOSE,
-				  LOG_TEXT("directory", choice.name), LOG_TEXT("other-directory", own->name));
-	}
 	return SEND_DONE;
 }

@@ -61,7 +61,7 @@ archiver_read_settings(void)
 		.read_identity = archiver_read_identity,
 		.read_position = archiver_read_position,
 		.token = config.initial_cluster_token,
-		.restores = config.restore_from_archive,
+
 		.timeout_ns = (uint64_t) config.archive_timeout,
 		.interval_ns = (uint64_t) config.backup_interval,
 		.keep = (uint32_t) config.backup_keep,

@@ -434,7 +434,9 @@ check_other_tokens(Archive *archive, CatalogHistory *history)
 		 later < catalog->histories + catalog->history_count; later++)
 	{
 		if (later->token == catalog->token ||
-			!lineage_follows(catalog, later, later->id == history->id ? history : &any_directory))
+			(later->id == history->id
+				 ? catalog_measure(catalog, later)->end.index <= history->end.index
+				 : !lineage_follows(catalog, later, &any_directory)))
 			continue;
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST

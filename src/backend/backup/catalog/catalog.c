@@ -109,7 +109,7 @@ catalog_compare_histories(const void *a, const void *b)
 	return strcmp(((const CatalogHistory *) a)->name, ((const CatalogHistory *) b)->name);
 }
 
-uint64_t
+static uint64_t
 catalog_token_digest(const char *token)
 {
 	uint8_t bytes[BOLT_DIGEST_BYTES];
@@ -182,10 +182,13 @@ catalog_free(Catalog *catalog)
 CatalogHistory *
 catalog_find(const Catalog *catalog, uint64_t id)
 {
-	for (uint32_t i = catalog->history_count; i > 0; i--)
-		if (catalog->histories[i - 1].id == id)
-			return &catalog->histories[i - 1];
-	return NULL;
+	CatalogHistory *found = NULL;
+
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].id == id && (found == NULL || found->token != catalog->token ||
+											   catalog->histories[i].token == catalog->token))
+			found = &catalog->histories[i];
+	return found;
 }
 
 CatalogHistory

@@ -46,27 +46,49 @@ follows_by_number(const CatalogHistory *later, const CatalogHistory *earlier)
 		   later->token == earlier->token && later->sequence > earlier->sequence;
 }
 
+static bool
+is_same_cluster(const CatalogHistory *a, const CatalogHistory *b)
+{
+	return a->id == b->id && a->token == b->token;
+}
+
 bool
 lineage_follows(const Catalog *catalog, const CatalogHistory *later, const CatalogHistory *earlier)
 {
-	if (later->id == earlier->id)
-		return strcmp(later->name, earlier->name) > 0;
-	return follows_by_number(later, earlier) ||
-		   (later->sequence > earlier->sequence &&
+	return later->sequence > earlier->sequence &&
+		   (is_same_cluster(later, earlier) || follows_by_number(later, earlier) ||
 			next_entry(catalog, later, earlier, &(uint32_t){0}) != NULL);
 }
 
+/* Members use the previous directory of their history until they notice the next. */
+static bool
+has_outrun(Catalog *catalog, CatalogHistory *earlier, CatalogHistory *later)
+{
+	uint64_t index = catalog_measure(catalog, later)->end.index;
+	const Replaced *entry;
+
+	for (uint32_t at = 0; (entry = next_entry(catalog, later, earlier, &at)) != NULL;)
+		index = Max(index, entry->up_to.index);
+	return catalog_measure(catalog, earlier)->end.index > index;
+}
+
 CatalogHistory *
-lineage_parent(const Catalog *catalog, const CatalogHistory *history)
+lineage_parent(Catalog *catalog, const CatalogHistory *history)
 {
 	CatalogHistory *parent = NULL;
 
-	/* A chosen directory follows its rivals too, but does not descend from them. */
-	for (CatalogHistory *other = catalog->histories; other < history; other++)
-		if (other->id == history->id ||
-			((parent == NULL || parent->id != history->id) && !history->is_chosen &&
-			 lineage_follows(catalog, history, other)))
+	for (size_t i = (size_t) (history - catalog->histories); i > 0; i--)
+	{
+		CatalogHistory *other = &catalog->histories[i - 1];
+
+		/* A chosen directory follows its rivals too, but does not descend from them. */
+		if (!lineage_follows(catalog, history, other) ||
+			(other->id != history->id && (history->is_chosen || parent != NULL)))
+			continue;
+		if (parent == NULL || parent->id != history->id ||
+			(has_outrun(catalog, other, parent) && other->has_backup))
 			parent = other;
+	}
 	return parent;
 }
 
@@ -120,10 +142,7 @@ lineage_replaces(Catalog *catalog, CatalogHistory *later, CatalogHistory *earlie
 	for (uint32_t at = 0; (entry = next_entry(catalog, later, earlier, &at)) != NULL;)
 		if (entry_covers(catalog, entry, earlier))
 			return true;
-	/* Members use the previous directory of their history until they notice the next. */
-	return later->id == earlier->id &&
-		   catalog_measure(catalog, later)->end.index >=
-			   catalog_measure(catalog, earlier)->end.index + (later->token != earlier->token);
+	return is_same_cluster(later, earlier) && !has_outrun(catalog, earlier, later);
 }
 
 static bool
@@ -203,7 +222,7 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 	for (uint32_t i = catalog->history_count; i > 0; i--)
 	{
 		const CatalogHistory *other = &catalog->histories[i - 1];
-		bool inherits = other->id == own->id;
+		bool inherits = is_same_cluster(other, own);
 
 		for (uint32_t n = 0; n < lineage->count && other->sequence < own->sequence; n++)
 			inherits |= entry_names(&lineage->entries[n], other);
@@ -229,10 +248,9 @@ lineage_choose(Storage *storage, const char *name, CatalogHistory *created)
 	Check(catalog_parse_history(name, &named));
 	good = catalog_read_by_digest(&catalog, storage, named.token);
 	*created = catalog_name_history(catalog.last_sequence + 1, named.token, named.id);
-	/* A member names its present token, and the directory that it would create if its own is gone. */
-	if (good && ((!catalog.has_own_token && catalog_marker_ns(&catalog, MARKER_BEGUN, "") == 0) ||
-				 (catalog_find(&catalog, named.id) == NULL &&
-				  (!catalog.has_own_token || created->sequence != named.sequence))))
+	/* A member whose directory was removed names the one that it would create. */
+	if (good && (!catalog.has_own_token ||
+				 (catalog_find(&catalog, named.id) == NULL && created->sequence != named.sequence)))
 		good = storage_fail(storage, "it has no history %s", named.name);
 	for (uint32_t i = 0; i < catalog.history_count && good; i++)
 	{
@@ -240,7 +258,8 @@ lineage_choose(Storage *storage, const char *name, CatalogHistory *created)
 		Replaced entry = {.sequence = other->sequence, .history_id = other->id};
 
 		if ((other->token != named.token || FAULT(archive_choice_is_shallow)) &&
-			other->id != named.id)
+			(other->id != named.id ||
+			 (other->sequence != named.sequence && other != catalog_find(&catalog, named.id))))
 			continue;
 		entry.up_to.index = catalog_measure(&catalog, other)->end.index;
 		good = !catalog.is_incomplete && catalog_put_record(&catalog, created, entry);

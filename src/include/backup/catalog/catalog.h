@@ -67,10 +67,9 @@ typedef struct Catalog
 extern bool catalog_read(Catalog *catalog, Storage *storage, const char *token);
 extern bool catalog_read_by_digest(Catalog *catalog, Storage *storage, uint64_t token);
 extern void catalog_free(Catalog *catalog);
-extern uint64_t catalog_token_digest(const char *token);
 extern bool catalog_parse_history(const char *name, CatalogHistory *history);
 extern CatalogHistory catalog_name_history(uint32_t sequence, uint64_t token, uint64_t id);
-/* Returns the last directory of a history, whatever its token, or NULL. */
+/* Returns the last directory of a history, with the catalogue's token if possible, or NULL. */
 extern CatalogHistory *catalog_find(const Catalog *catalog, uint64_t id);
 /* Lists a directory, once.  Returns `history`. */
 extern CatalogHistory *catalog_measure(Catalog *catalog, CatalogHistory *history);

@@ -28,7 +28,7 @@ extern CatalogHistory *lineage_replacer(Catalog *catalog, CatalogHistory *histor
 /* Sets is_current in the directories of the catalogue's token, and returns their number. */
 extern uint32_t lineage_mark_current(Catalog *catalog);
 /* Returns the directory in which earlier states lie, or NULL. */
-extern CatalogHistory *lineage_parent(const Catalog *catalog, const CatalogHistory *history);
+extern CatalogHistory *lineage_parent(Catalog *catalog, const CatalogHistory *history);
 /* Returns the directory whose backup a restore of `history` would use, or NULL. */
 extern CatalogHistory *lineage_stand_in(Catalog *catalog, CatalogHistory *history);
 /* Returns the revision at which a child without files began, if a recovery target set it; or 0. */

@@ -396,10 +396,10 @@ def test_idle_original_outlives_its_clone(site, top):
 
 
 def test_snapshot_file_names_its_history(site, top):
-    """The bucket then loses the record."""
+    """The bucket then loses the record, and the old volume returns while reads fail."""
     pods = started(site)
     archived(pods.seed, pods.put(b"key"))
-    pods.seed.stop()
+    copy_volumes(pods)
     subprocess.run([pods.program, "snapshot", "save", "--data-dir", pods.seed.data, top / "saved.db"], check=True)
     pods.lose_all()
     restore_by_hand(pods, top / "saved.db")
@@ -411,6 +411,13 @@ def test_snapshot_file_names_its_history(site, top):
     pods.begin(1)
     archived(pods.seed, pods.put(b"key-last"))
     assert record.exists()
+    revert_volumes(pods)
+    pods.launch(pods.seed)
+    raises(pods.seed, "superseded")
+    pods.files(".part", 0)[-1].write_bytes(b"unreadable")
+    pods.seed.tells("its last file is corrupt or unreadable", "the member looks again")
+    raises(pods.seed, "archive-failing")
+    assert has(pods.seed, "superseded")
 
 
 def test_token_is_changed_and_changed_back(site):

@@ -224,6 +224,7 @@ typedef struct Chain
 	ArchivedFile unproven;              /* a backup that may not be this history's */
 	ArchivedFile unreadable;            /* the first such part after the backup */
 	uint32_t read_failures;             /* consecutive */
+	uint32_t unread_ends;               /* the same, for the last part before it was compared */
 	uint32_t unread_parts;              /* the same, for staged parts that were there already */
 	PartHeader recent[BATCH_PARTS_MAX]; /* stored parts that are yet to be read back */
 	uint32_t recent_count;

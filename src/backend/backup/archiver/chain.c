@@ -334,6 +334,13 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 		chain->unproven = base;
 	chain->was_listed = true;
 	result = chain_compare_parts(place, &heads, listed, base.last_index);
+	/* rclone omits a file whose HEAD request has failed, so that is no proof of corruption. */
+	chain->unread_ends = chain->end.index < last_part && !chain->is_own && chain->read_failures == 0
+							 ? chain->unread_ends + 1
+							 : 0;
+	if (result == SEND_DONE && place->settings->kind->has_histories && 0 < chain->unread_ends &&
+		chain->unread_ends <= UNREADABLE_AFTER_FAILURES)
+		return SEND_UNDECIDED;
 	if (result == SEND_DONE)
 		result = chain_compare_end(place, Max(last_part, base.last_index));
 	if (result != SEND_DONE)

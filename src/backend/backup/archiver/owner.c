@@ -52,6 +52,8 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 		successor = lineage_replacer(catalog, own != NULL ? own : &gone, BY_OWN_TOKEN | BY_EMPTY);
 	if (catalog->is_incomplete)
 		return destination_result(place, false);
+	if (successor == NULL && catalog->has_unknown_end)
+		return destination_fail(place, "its last file is corrupt or unreadable");
 	if (successor != NULL && !view->is_replaced)
 		log_error("another cluster has replaced this one in --archive-remote, so this member does "
 				  "not campaign: to keep the other's data, stop all members and run rusdctl "
@@ -85,8 +87,7 @@ owner_update_markers(Destination *place, Catalog *catalog)
 							 catalog_marker_ns(catalog, MARKER_BEGUN, ""));
 	if (view->rehearsal_ns == 0)
 		view->rehearsal_ns = clock_os.wall_ns(&clock_os);
-	/* A directory of an earlier version gets a record only to become current again. */
-	if (view->lineage.count == 0 && (!view->exists || view->is_replaced))
+	if (view->lineage.count == 0 && !view->exists)
 		lineage_add(&view->lineage, (Replaced){.history_id = 0});
 	if (!lineage_synchronize(catalog, &view->history, &view->lineage))
 		return false;
@@ -119,6 +120,9 @@ owner_locate(Destination *place, Catalog *catalog)
 		*view =
 			(ArchiveView){.history = found, .lineage = view->lineage, .pause_ns = view->pause_ns};
 	view->exists = exists;
+	/* The bucket may have lost it. */
+	if (exists && view->lineage.count > 0)
+		own->has_record = true;
 	view->is_followed = false;
 	for (uint32_t i = 0; own != NULL && i < catalog->history_count; i++)
 		view->is_followed |= lineage_follows(catalog, &catalog->histories[i], own);
@@ -144,8 +148,8 @@ owner_judge(Destination *place, Catalog *catalog)
 	ArchiveView *view = place->view;
 	CatalogHistory *own = catalog_find(catalog, place->history_id);
 	uint64_t pulse = catalog_pulse(catalog, view->history.sequence);
-	const CatalogHistory *rival;
-	bool is_replaced;
+	const CatalogHistory *rival, *replacer;
+	MemberPosition position;
 
 	if (pulse != view->pulse || view->standing != STANDING_CURRENT || view->is_replaced ||
 		view->was_refused)
@@ -157,17 +161,24 @@ owner_judge(Destination *place, Catalog *catalog)
 	/* Or it will have, so its parent is no rival. */
 	own->has_files = true;
 	(void) lineage_mark_current(catalog);
-	is_replaced = lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_OTHER_TOKEN | BY_EMPTY) != NULL;
+	replacer = lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_OTHER_TOKEN | BY_EMPTY);
 	rival = lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_OTHER_TOKEN);
+	/* It will catch up with an earlier directory of its own, unless it was rolled back. */
+	place->settings->read_position(&position);
 	for (uint32_t i = 0; i < catalog->history_count; i++)
-		if (catalog->histories[i].is_current && catalog->histories[i].id != own->id)
+		if (catalog->histories[i].is_current && &catalog->histories[i] != own &&
+			(catalog->histories[i].id != own->id ||
+			 (position.is_leader && catalog->histories[i].end.index > position.last_index)))
 			rival = &catalog->histories[i];
 	if (catalog->is_incomplete)
 	{
 		view->quiet_checks = 0;
 		return destination_result(place, false);
 	}
-	view->is_replaced = is_replaced;
+	view->is_replaced = replacer != NULL;
+	/* Among the directories of earlier versions, only a record makes this one current again. */
+	if (replacer != NULL && !replacer->has_record)
+		lineage_add(&view->lineage, (Replaced){.history_id = 0});
 	view->standing = rival == NULL ? STANDING_CURRENT
 					 : rival < own ? STANDING_NEWCOMER
 								   : STANDING_CONTESTED;

@@ -121,6 +121,7 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
 		if (history->end.term == 0 && history->end.index != 0)
 			history->end.term =
 				archive_peek_term_in(catalog->storage, history->name, &history->last_file);
+		catalog->has_unknown_end |= history->end.index != 0 && history->end.term == 0;
 		if (history->end.index != 0 &&
 			(history->end.term == 0 || logpos_lacks(entry->up_to, history->end)))
 			return false;

@@ -58,9 +58,10 @@ typedef struct Catalog
 	uint32_t marker_count;
 	uint32_t last_sequence;
 	bool has_own_token, has_other_token;
-	bool has_wrapped;   /* see archived_is_wrapped() */
-	bool is_incomplete; /* a directory could not be listed */
-	bool has_files;     /* the path itself has parts or backups, like the directory of a history */
+	bool has_wrapped;     /* see archived_is_wrapped() */
+	bool has_unknown_end; /* the term at the end of a directory could not be read */
+	bool is_incomplete;   /* a directory could not be listed */
+	bool has_files; /* the path itself has parts or backups, like the directory of a history */
 } Catalog;
 
 /* With a NULL token, it takes that of any history.  Call catalog_free() even after a failure. */

@@ -345,7 +345,7 @@ def test_gap_is_closed_although_parts_always_wait(site):
     staging = pathlib.Path(pods.seed.stored, "archive")
     # Each upload lasts until a further part waits, or the backlog is at its limit.
     script = (pods.top / "rclone").read_text().replace("exec ", """case $call in *immutable*)
-    staged=$(ls %s/*.part); while test "$staged" = "$(ls %s/*.part)" -a $(echo $staged | wc -w) -lt 4; do sleep 0.1; done;; esac
+    staged=$(ls %s/*.part); while test "$staged" = "$(ls %s/*.part)" -a $(echo $staged | wc -w) -lt 3; do sleep 0.1; done;; esac
 exec """ % (staging, staging))
     (pods.top / "next").write_text(script)
     (pods.top / "next").chmod(0o755)
@@ -465,7 +465,7 @@ def test_backlog_arrives_in_order_and_in_few_parts(site):
     archived(pods.seed, pods.put(b"key-1"))
     pods.hold("immutable")
     wait_until(lambda: pods.put(b"tick") and has(pods.seed, "archive-behind"), "a backlog of 20 timeouts", every=0.5)
-    assert len(list(pathlib.Path(pods.seed.stored).glob("archive/*.part"))) <= 4
+    assert len(list(pathlib.Path(pods.seed.stored).glob("archive/*.part"))) <= 3
     pods.hold()
     archived(pods.seed, pods.put(b"key-2"))
     uploads = [re.findall(r"[-\w]+\.part", call) for call in pods.calls() if "immutable" in call]

@@ -273,6 +273,27 @@ a_copy_that_hangs_is_given_up(void **state)
 	assert_true(WIFSIGNALED(ended));
 }
 
+static void
+a_slow_copy_is_not_discarded(void **state)
+{
+	Archiver archiver = {
+		.settings = {.kind = &archive_kinds[ARCHIVE_BY_COMMAND], .keep_bytes = 100},
+		.facts = {.free_bytes = -1,
+				  .queue = {.oldest = "part",
+							.part_count = 2,
+							.parts = {{.first_index = 1, .last_index = 2},
+									  {.first_index = 3, .last_index = 4}}}}};
+	ArchiveAction action;
+
+	(void) state;
+	assert_int_equal(lanes_next(&archiver).kind, ACTION_START);
+	archiver.facts.queue.part_bytes = 101;
+	action = lanes_next(&archiver);
+	assert_int_equal(action.kind, ACTION_DISCARD);
+	assert_string_equal(action.name, "0000000000000003-0000000000000004.part");
+	assert_true(schedule_is_pending(&archiver.schedule));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, pair_set_up, pair_tear_down)
 
 int
@@ -282,6 +303,7 @@ main(void)
 		TEST(parts_hold_what_is_committed),  TEST(no_entry_is_lost_by_a_crash),
 		TEST(what_was_copied_is_removed),    TEST(a_stop_ends_the_part),
 		TEST(a_copy_that_hangs_is_given_up), TEST(small_parts_are_coalesced),
+		TEST(a_slow_copy_is_not_discarded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

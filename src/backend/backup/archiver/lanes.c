@@ -18,8 +18,8 @@
 #define CHECK_INTERVAL_MAX_NS (60 * NS_PER_S)
 /* A follower lets the leader store a part first. */
 #define FOLLOWER_DELAY_NS (2 * NS_PER_S)
-/* More than a follower stages during that delay. */
-#define COALESCE_AFTER_PARTS 4
+/* A shutdown has time for only a few uploads.  A follower allows one more, for its delay. */
+#define COALESCE_AFTER_PARTS 3u
 /* A copy takes no further part beyond this size, and a follower defers no more. */
 #define BATCH_BYTES (UINT64_C(64) << 20)
 /* The first pause between backups that replace lost files. */
@@ -122,16 +122,22 @@ find_excess(const Archiver *archiver, char name[QUEUE_NAME_BYTES])
 	const ArchiveQueue *queue = &facts->queue;
 	bool is_short =
 		facts->disk_is_full || (uint64_t) facts->free_bytes < archiver->settings.reserve_bytes / 2;
+	const Job *copy = &archiver->lanes[LANE_MAIN];
+	uint32_t in_flight = copy->is_running && copy->kind == SEND_PARTS && !is_short
+							 ? copy->file_count % BATCH_PARTS_MAX
+							 : 0;
 	bool is_stuck = archiver->is_foreign;
 
 	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
 		is_stuck |= archiver->lanes[lane].failures > 0 ||
 					(archiver->lanes[lane].is_running &&
 					 facts->now_ns - archiver->lanes[lane].began_ns >= STUCK_NS);
-	/* One part may exceed any limit.  Parts that wait for a backup must not keep it from fitting. */
-	if ((queue->part_count > 1 && queue->part_bytes > backlog_limit(archiver)) ||
-		(follows_gap(archiver, 0) && archiver->schedule.attempts.status == RUSD_NO_ROOM))
+	/* Parts that wait for a backup must not keep it from fitting. */
+	if (follows_gap(archiver, 0) && archiver->schedule.attempts.status == RUSD_NO_ROOM)
 		return archived_name(&queue->parts[0], name) != NULL;
+	/* Parts in flight are spared, or slow copies would never end.  One part may exceed any limit. */
+	if (queue->part_count > Max(in_flight, 1) && queue->part_bytes > backlog_limit(archiver))
+		return archived_name(&queue->parts[in_flight], name) != NULL;
 	if (!is_stuck || facts->now_ns < archiver->discard_at_ns)
 		return false;
 	memcpy(name, queue->has_backup ? queue->backup : queue->oldest, QUEUE_NAME_BYTES);
@@ -179,7 +185,7 @@ bool
 lanes_coalesce(const Archiver *archiver)
 {
 	return archiver->settings.kind->saves_requests && !lanes_defer(archiver) &&
-		   archiver->facts.queue.part_count >= COALESCE_AFTER_PARTS;
+		   archiver->facts.queue.part_count >= COALESCE_AFTER_PARTS + is_remote_follower(archiver);
 }
 
 static uint32_t

@@ -483,11 +483,12 @@ def test_refused_deletions_are_reported(site, top):
 
 def test_encrypted_archive_is_not_empty(site, top):
     (top / "archive" / "README").touch()
-    (top / "archive" / "lost+found").mkdir()
+    for name in "lost+found", "10.0.0.1", "3.5", "10.0.0.1-snapshot-2026.db", "README_Backups_Cluster", "Документация":
+        (top / "archive" / name).mkdir()
     password = subprocess.check_output(["rclone", "obscure", "secret"], text=True).strip()
     pods = site(1, RESTORE)
     for option in "filename_encoding=base32", "filename_encoding=base64", "filename_encoding=base32768", "filename_encryption=obfuscate":
-        remote = ":crypt,remote=%s,password=%s,%s:00000001-%016x-%016x" % (pods.archive, password, option, 1, 2)
+        remote = ":crypt,remote=%s,password=%s,%s:00000001-%016x-%016x" % (pods.archive, password, option, 0xa1, 0xb2)
         subprocess.run(["rclone", "mkdir", remote], check=True)
         pods.launch(pods.seed)
         waits(pods.seed, "look encrypted")

@@ -648,7 +648,7 @@ warn_of_later_histories(Archive *archive)
 				 .has_later_start)
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST "a cluster was restored later, and has stored no backup");
-	else if (archive->catalog->has_wrapped && !is_flat(archive->catalog))
+	else if (*archive->catalog->wrapped != '\0' && !is_flat(archive->catalog))
 		(void) archive_fail(archive, RUSD_OK, "",
 							NOT_LATEST "other entries of the archive look encrypted");
 	else

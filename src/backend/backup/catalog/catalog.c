@@ -90,7 +90,11 @@ catalog_add_entry(void *arg, const StorageEntry *entry)
 	else if (archived_parse(entry, &file))
 		catalog->has_files = true;
 	else if (archived_is_wrapped(entry->name))
-		catalog->has_wrapped = true;
+		for (size_t i = 0; i < Min(strlen(entry->name) + 1, sizeof(catalog->wrapped) - 1); i++)
+			catalog->wrapped[i] =
+				entry->name[i] == '\0' || (' ' <= entry->name[i] && entry->name[i] <= '~')
+					? entry->name[i]
+					: '?';
 	else if (strlen(entry->name) < CATALOG_NAME_BYTES)
 	{
 		CatalogMarker marker = {.stored_ns = entry->stored_ns};

@@ -49,13 +49,16 @@ archived_parse(const StorageEntry *entry, ArchivedFile *file)
 static bool
 encodes_blocks(const char *name, size_t length, const char *alphabet, size_t bits)
 {
-	return strspn(name, alphabet) >= length && length * bits >= 128 && length * bits % 128 < bits;
+	size_t spare = length * bits % 128;
+
+	return strspn(name, alphabet) >= length && length * bits >= 128 && spare < bits &&
+		   (strchr(alphabet, name[length - 1]) - alphabet) % (1 << spare) == 0;
 }
 
 bool
 archived_is_wrapped(const char *name)
 {
-	size_t length = strcspn(name, "/"), number = strspn(name, DIGITS), foreign = 0;
+	size_t length = strcspn(name, "/"), number = strspn(name, DIGITS), foreign = 0, wide = 0;
 	const char *suffix =
 		strstr(name, ".part.") != NULL ? strstr(name, ".part.") : strstr(name, ".db.");
 
@@ -63,13 +66,14 @@ archived_is_wrapped(const char *name)
 	if (strspn(name, DIGITS "abcdef") == 16 && suffix != NULL)
 		return strstr(suffix, ".partial") == NULL;
 	while ((uint8_t) name[foreign] >= 0x80)
-		foreign++;
+		wide += (uint8_t) name[foreign++] >= 0xe0;
 	/* The name encodings of crypt: base32, base64, base32768 and obfuscation. */
 	return encodes_blocks(name, length, DIGITS "abcdefghijklmnopqrstuv", 5) ||
-		   (encodes_blocks(name, length, DIGITS LOWER UPPER "-_", 6) &&
+		   (encodes_blocks(name, length, UPPER LOWER DIGITS "-_", 6) &&
 			strpbrk(name + 1, UPPER) != NULL && strpbrk(name, LOWER) != NULL) ||
-		   (foreign == length && length >= 18) ||
+		   (foreign == length && length >= 24 && wide >= 7) ||
 		   (0 < number && number <= 3 && name[number] == '.' &&
+			strchr(name + number + 1, '.') == NULL && strpbrk(name, LOWER UPPER) != NULL &&
 			(name[length] == '/' || length > 20));
 }
 

@@ -330,8 +330,9 @@ recover_read(Catalog *catalog, Storage *storage, const char *token)
 {
 	if (!catalog_read(catalog, storage, token))
 		return false;
-	(void) snprintf(storage->message, sizeof(storage->message), ARCHIVE_IS_WRAPPED);
-	return !catalog->has_wrapped || catalog->has_own_token || catalog->has_files;
+	(void) snprintf(storage->message, sizeof(storage->message),
+					ARCHIVE_IS_WRAPPED ", or move %s away if it is no archive", catalog->wrapped);
+	return *catalog->wrapped == '\0' || catalog->has_own_token || catalog->has_files;
 }
 
 /* [restore-13] Sets the reply unless the owner has stopped. */

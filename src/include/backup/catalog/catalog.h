@@ -58,7 +58,7 @@ typedef struct Catalog
 	uint32_t marker_count;
 	uint32_t last_sequence;
 	bool has_own_token, has_other_token;
-	bool has_wrapped;     /* see archived_is_wrapped() */
+	char wrapped[48];     /* the start of a name for which archived_is_wrapped(), or "" */
 	bool has_unknown_end; /* the term at the end of a directory could not be read */
 	bool is_incomplete;   /* a directory could not be listed */
 	bool has_files; /* the path itself has parts or backups, like the directory of a history */

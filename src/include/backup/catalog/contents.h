@@ -51,8 +51,7 @@ extern bool archived_parse(const StorageEntry *entry, ArchivedFile *file);
 /* Could this be an archive's file or directory, written through a remote such as crypt? */
 extern bool archived_is_wrapped(const char *name);
 #define ARCHIVE_IS_WRAPPED                                                                         \
-	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them, such "  \
-	"as a crypt remote"
+	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them"
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
 extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
 /* Returns the names of the chosen files, one per line, or NULL.  The caller frees them. */

@@ -58,14 +58,14 @@ archived_writes(uint64_t history_id, const char *token)
 }
 
 Writes
-backed_up_writes(uint64_t history_id)
+backed_up_writes(const char *directory)
 {
 	Writes all = {{0}};
 
 	for (const Object *backup = world.bucket.items;
 		 backup < world.bucket.items + world.bucket.count; backup++)
-		for (uint32_t i = 0; i < world.bucket.count && is_in(backup, history_id, NULL) &&
-							 strstr(backup->name, ".db") != NULL;
+		for (uint32_t i = 0; i < world.bucket.count && strstr(backup->name, ".db") != NULL &&
+							 strcmp(backup->directory + TOKEN_AT, directory + TOKEN_AT) == 0;
 			 i++)
 			if (strcmp(world.bucket.items[i].directory, backup->directory) == 0)
 				all = writes_with(all, world.bucket.items[i].state);

@@ -49,7 +49,7 @@ choose(const char *directory)
 	world.histories[created.id].chosen_ns = world.now_ns;
 	/* The chosen members have yet to archive what their directories cannot restore. */
 	world.given_up = writes_with(
-		world.given_up, writes_without(archived_writes(0, NULL), backed_up_writes(created.id)));
+		world.given_up, writes_without(archived_writes(0, NULL), backed_up_writes(directory)));
 }
 
 /* ---- restores ---- */
@@ -114,16 +114,12 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 
 /* ---- steps ---- */
 
-#define STEPS(X)                                                                                   \
-	X(CRASH)                                                                                       \
-	X(STOP)                                                                                        \
-	X(STOP_ALL)                                                                                    \
-	X(RESTART_ALL)                                                                                 \
-	X(WEATHER)                                                                                     \
-	X(BOOTSTRAP)                                                                                   \
-	X(RESTORE)                                                                                     \
-	X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) X(CHOOSE) X(TOKEN) X(TARGET)              \
-		X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
+/* clang-format off */
+#define STEPS(X) \
+	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) \
+	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) \
+	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
+/* clang-format on */
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
 

@@ -346,7 +346,7 @@ member_start(Member *member)
 	member->is_up = true;
 	member->started_ns = member->wake_ns = world.now_ns;
 	member->idle_ns = world.histories[site->cluster.history.id].active_ns;
-	member->archived_at_start = archived_writes(site->cluster.history.id, NULL);
+	member->archived_at_start = archived_writes(site->cluster.history.id, site->token);
 	member->status = (ArchiveStatus){.restores = false};
 	/* A Raft snapshot leaves a gap in its parts. */
 	if (site->leader != NULL && member->volume.last_index < site->cluster.last_index && percent(30))

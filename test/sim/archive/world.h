@@ -263,8 +263,8 @@ extern void world_run(uint64_t seconds);
 /* checks.c */
 /* The writes in the directories of a history, or else of a token. */
 extern Writes archived_writes(uint64_t history_id, const char *token);
-/* The same, in directories that have a backup. */
-extern Writes backed_up_writes(uint64_t history_id);
+/* The same, in directories with this token and history that have a backup. */
+extern Writes backed_up_writes(const char *directory);
 extern bool has_promise(const char *token);
 extern void check_member(Member *member, ArchiveHold previous);
 extern void check_election(const Site *site);

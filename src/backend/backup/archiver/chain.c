@@ -290,6 +290,16 @@ chain_want_recent(const Chain *chain, Heads *heads)
 		heads_want(heads, chain_file_of(&chain->recent[i]));
 }
 
+/* The staged parts may have a gap where the archive ends, so their beginning is compared too. */
+static void
+chain_want_staged(const Destination *place, const ArchivedFiles *listed, Heads *heads)
+{
+	for (uint32_t i = 0, parts = 0; i < listed->count && !place->view->chain.is_own; i++)
+		if (!listed->files[i].is_backup && listed->files[i].last_index > place->sent_index &&
+			parts++ < NEWEST_PARTS)
+			heads_want(heads, listed->files[i]);
+}
+
 /* The last part is read again each time, so that an idle member notices its loss. */
 static void
 chain_forget_recent(Chain *chain)
@@ -320,6 +330,7 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 			heads_want(&heads, *file);
 		last_part = Max(last_part, file->is_backup ? 0 : file->last_index);
 	}
+	chain_want_staged(place, listed, &heads);
 	/* Files that are listed but stay unreadable, as with another password, count as missing. */
 	if (listed->count == 0 || heads_read(&heads, &place->storage, place->view->history.name))
 		chain->read_failures = 0;

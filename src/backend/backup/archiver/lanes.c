@@ -323,16 +323,11 @@ lanes_next(Archiver *archiver)
 	ArchiveAction discard = {.kind = ACTION_DISCARD};
 	const char *excess =
 		!facts->is_stopping && find_excess(archiver, discard.name) ? discard.name : NULL;
-	Lineage *lineage = &archiver->view.lineage;
 	bool is_busy = archiver->hold == ARCHIVE_HOLD_CHECKING;
 
-	if (facts->has_identity && facts->identity.history.parent != 0 &&
-		lineage->forced_id == facts->identity.history.id)
-	{
-		lineage_add(lineage, (Replaced){.history_id = facts->identity.history.parent,
-										.up_to = lineage->forced_after});
-		lineage->forced_id = 0;
-	}
+	if (facts->has_identity)
+		lineage_note_parent(&archiver->view.lineage, facts->identity.history.id,
+							facts->identity.history.parent);
 	if (facts->own.has_leader || (facts->has_identity && facts->identity.history.id == 0))
 		set_hold(archiver, ARCHIVE_HOLD_NONE);
 	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)

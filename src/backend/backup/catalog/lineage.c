@@ -211,27 +211,39 @@ lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 
 /* ---- writing records ---- */
 
+/* Inherited entries outlast the removal of the directories in between. */
+static void
+inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogHistory *other,
+			   Lineage *lineage)
+{
+	bool is_own = is_same_cluster(other, own), is_named = false, has_its_end = false;
+	const Replaced *entry;
+
+	for (uint32_t n = 0; n < lineage->count && other->sequence < own->sequence; n++)
+	{
+		is_named |= entry_names(&lineage->entries[n], other);
+		has_its_end |=
+			entry_names(&lineage->entries[n], other) && lineage->entries[n].sequence != 0;
+	}
+	for (uint32_t at = 0;
+		 (is_own || is_named) && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
+	{
+		/* A snapshot may precede what a history has recorded about its own earlier directories. */
+		if (entry->history_id == other->id && !is_own && !has_its_end)
+			continue;
+		/* A choice has overruled a rival's claim on this history. */
+		if (entry->history_id == own->id && other->id != own->id)
+			continue;
+		if (entry->history_id != 0 || lineage->count == 0)
+			lineage_add(lineage, *entry);
+	}
+}
+
 bool
 lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineage)
 {
-	const Replaced *entry;
-
-	/*
-	 * Inherited entries outlast the removal of the directories in between.  What a rival has
-	 * recorded about this history is not inherited, because a choice has overruled it.
-	 */
 	for (uint32_t i = catalog->history_count; i > 0; i--)
-	{
-		const CatalogHistory *other = &catalog->histories[i - 1];
-		bool inherits = is_same_cluster(other, own);
-
-		for (uint32_t n = 0; n < lineage->count && other->sequence < own->sequence; n++)
-			inherits |= entry_names(&lineage->entries[n], other);
-		for (uint32_t at = 0; inherits && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
-			if (entry->history_id == 0 ? lineage->count == 0
-									   : entry->history_id != own->id || other->id == own->id)
-				lineage_add(lineage, *entry);
-	}
+		inherit_record(catalog, own, &catalog->histories[i - 1], lineage);
 	for (uint32_t n = 0; n < lineage->count; n++)
 		if ((lineage->entries[n].history_id != 0 || lineage->count == 1) &&
 			!catalog_put_record(catalog, own, lineage->entries[n]))

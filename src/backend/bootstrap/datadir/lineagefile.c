@@ -48,6 +48,23 @@ lineage_forced(Lineage former, uint64_t id, LogPosition after)
 	return former;
 }
 
+void
+lineage_note_parent(Lineage *lineage, uint64_t id, uint64_t parent)
+{
+	if (parent == 0 || lineage->forced_id != id)
+		return;
+	/* The forced member may lag behind what its cluster had recorded about its own directories. */
+	for (Replaced *entry = lineage->entries; entry < lineage->entries + lineage->count;)
+	{
+		if (entry->history_id == parent)
+			*entry = lineage->entries[--lineage->count];
+		else
+			entry++;
+	}
+	lineage_add(lineage, (Replaced){.history_id = parent, .up_to = lineage->forced_after});
+	lineage->forced_id = 0;
+}
+
 static uint32_t
 lineage_checksum(Lineage lineage)
 {

@@ -46,6 +46,7 @@ choose(const char *directory)
 		return;
 	}
 	give_up_all_but(created.id, world.histories[created.id].latest);
+	world.histories[created.id].is_rolled_back = false;
 	world.histories[created.id].chosen_ns = world.now_ns;
 	/* The chosen members have yet to archive what their directories cannot restore. */
 	world.given_up = writes_with(
@@ -184,6 +185,7 @@ revert_volumes(Site *site)
 		world.given_up = writes_with(world.given_up, writes_without(history->latest, kept));
 		history->latest = kept;
 		history->promised_index = 0;
+		history->is_rolled_back = true;
 	}
 	copied_cluster = site->cluster;
 	each_member(site, member_start);

@@ -62,6 +62,9 @@ site_write(Site *site)
 	entry->revision++;
 	entry->weight += percent(world.heavy_percent) ? below(16 * MIB) : 0;
 	world.histories[site->cluster.history.id].latest = entry->state;
+	/* A position cannot tell the two branches of a history apart. */
+	if (world.histories[site->cluster.history.id].is_rolled_back)
+		world.given_up.words[entry->write / 64] |= UINT64_C(1) << entry->write % 64;
 	if (free_bytes(site->leader) < 0 && world.now_ns > site->led_ns + NS_PER_S)
 		violation("no refused write", "the backlog of site %td fills its volume",
 				  site - world.sites);
@@ -310,7 +313,7 @@ member_step(Member *member)
 	if (member->stop_ns == 0 && schedule_begin_backup(archiver, lanes_need_backup(archiver)))
 	{
 		bool fits = stage(member, file_backup(&member->site->cluster, member->volume.last_index),
-						  world.settings.reserve_bytes);
+						  schedule_reserve_bytes(archiver));
 
 		schedule_end_backup(&archiver->schedule, fits ? RUSD_OK : RUSD_NO_ROOM, world.now_ns);
 		scan_queue(member);

@@ -166,6 +166,7 @@ typedef struct History
 	uint64_t parent;
 	Writes origin, latest;
 	bool lost_choice;
+	bool is_rolled_back;  /* and not chosen since */
 	uint64_t restored_ns; /* from its parent's directory, or 0 */
 	uint64_t active_ns;   /* when it could last have archived */
 	uint64_t chosen_ns;

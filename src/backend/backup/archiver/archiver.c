@@ -356,7 +356,8 @@ take_backup(void)
 	read_facts();
 	if (!config_archives() || !schedule_begin_backup(&archiver, lanes_need_backup(&archiver)))
 		return;
-	status = backup_take(&process.access, my_fs, false, archiver_pause);
+	status = backup_take(&process.access, my_fs, false, schedule_reserve_bytes(&archiver),
+						 archiver_pause);
 	schedule_end_backup(&archiver.schedule, status, archiver_now_ns());
 	if (status != RUSD_OK && !stop_requested)
 		archiver_fail("could not take a backup: retrying later", status);
@@ -388,7 +389,8 @@ refresh_snap_db(void)
 		return;
 	}
 	status = kind == SNAPDB_FOREIGN ? RUSD_INVALID
-									: backup_take(&process.access, my_fs, true, archiver_pause);
+									: backup_take(&process.access, my_fs, true,
+												  archiver.settings.reserve_bytes, archiver_pause);
 	attempts_note(attempts, status, archiver_now_ns());
 	due_ns = archiver_now_ns() + (uint64_t) config.snap_db_interval;
 	attempts->next_ns = status == RUSD_OK && own.is_ready ? due_ns : Min(attempts->next_ns, due_ns);

@@ -82,7 +82,7 @@ typedef struct ArchiveSettings
 	uint32_t keep;                   /* --backup-keep */
 	uint64_t keep_bytes;             /* --archive-keep-size */
 	uint64_t quota_bytes;
-	uint64_t reserve_bytes; /* see backup_reserve_bytes() */
+	uint64_t reserve_bytes; /* to leave free on the data disk, so that the WAL can grow */
 	uint64_t deposed_ns;    /* a deposed leader notices that within this time */
 } ArchiveSettings;
 
@@ -111,13 +111,6 @@ extern Status parts_finish(Parts *parts);
 extern bool parts_take_gap(Parts *parts);
 
 /* ---- backup.c ---- */
-/* The space that a backup must leave free on the data disk, so that the WAL can still grow. */
-static inline uint64_t
-backup_reserve_bytes(const Shm *shm)
-{
-	return 4 * shm->layout.wal_segment_bytes;
-}
-
 /* Called often while a backup is taken.  Returns false to abandon it. */
 typedef bool BackupPause(void);
 
@@ -126,7 +119,8 @@ typedef bool BackupPause(void);
  * Returns RUSD_SNAPSHOT_ENDED if the applier reclaimed the snapshot's pages, RUSD_AGAIN if no
  * snapshot can be pinned now, and RUSD_NO_ROOM, before the disk is full, if it does not fit.
  */
-extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, BackupPause *pause);
+extern Status backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, uint64_t reserve_bytes,
+						  BackupPause *pause);
 
 /* Reads a backup that was staged with PACKED_SUFFIX.  unpacker_read() is a StorageSource. */
 typedef struct Unpacker Unpacker;

@@ -31,6 +31,7 @@ typedef struct Backup
 	FileOps *fs;
 	bool is_snap_db; /* for member/snap/db instead of the archive */
 	int file;
+	uint64_t reserve_bytes;
 	uint64_t end;
 	uint64_t left; /* bytes of the database that are still to come */
 	Snapshot snapshot;
@@ -67,7 +68,7 @@ static Status
 check_free_space(const Backup *backup, uint64_t bytes)
 {
 	FileOps *fs = backup->fs;
-	uint64_t needed = bytes + backup_reserve_bytes(backup->snapshot.access->shm);
+	uint64_t needed = bytes + backup->reserve_bytes;
 	int64_t free_bytes = fs->room == NULL ? -1 : fs->room(fs);
 
 	if (free_bytes < 0 || (uint64_t) free_bytes >= needed)
@@ -86,8 +87,7 @@ choose_packing(Backup *backup)
 	int64_t free_bytes = fs->room == NULL ? -1 : fs->room(fs);
 
 	if (backup->is_snap_db || *config.archive_command != '\0' || free_bytes < 0 ||
-		(uint64_t) free_bytes >=
-			2 * backup->left + backup_reserve_bytes(backup->snapshot.access->shm))
+		(uint64_t) free_bytes >= 2 * backup->left + backup->reserve_bytes)
 		return check_free_space(backup, backup->left);
 	backup->packer = ZSTD_createCCtx();
 	if (backup->packer == NULL)
@@ -203,7 +203,8 @@ create_backup_file(Backup *backup)
 }
 
 Status
-backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, BackupPause *pause)
+backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, uint64_t reserve_bytes,
+			BackupPause *pause)
 {
 	Backup *backup = calloc(1, sizeof(*backup));
 	Status status;
@@ -211,6 +212,7 @@ backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, BackupPause *pause
 	if (backup == NULL)
 		return RUSD_NO_MEMORY;
 	backup->fs = fs;
+	backup->reserve_bytes = reserve_bytes;
 	backup->pause = pause;
 	backup->is_snap_db = is_snap_db;
 	status = snapshot_pin(access, &backup->snapshot);

@@ -22,6 +22,8 @@
 #define CHECKS_UNLISTED_MAX 59
 /* A member that finds its parts stored by another one leaves most listings to that. */
 #define CHECKS_UNLISTED_SHARED 4
+/* A failure raises a condition until the next backup. */
+#define EXPIRY_ATTEMPTS 2
 
 static bool
 destination_is_flat(const Destination *place)
@@ -335,10 +337,11 @@ destination_expire(Destination *place)
 	const ArchiveSettings *settings = place->settings;
 	ArchiveView *view = place->view;
 
-	view->expiry_fails = view->chain.read_failures == 0 && settings->keep != 0 &&
-						 settings->interval_ns != 0 &&
-						 !archived_expire(&place->storage, view->history.name,
-										  settings->interval_ns, settings->keep);
+	view->expiry_fails =
+		view->chain.read_failures == 0 && settings->keep != 0 && settings->interval_ns != 0;
+	for (int attempt = 0; attempt < EXPIRY_ATTEMPTS && view->expiry_fails; attempt++)
+		view->expiry_fails = !archived_expire(&place->storage, view->history.name,
+											  settings->interval_ns, settings->keep);
 	if (view->expiry_fails)
 		log_warn("could not remove expired archive files: allow deletions, or set --backup-keep=0",
 				 LOG_TEXT("error", place->storage.message));

@@ -29,9 +29,9 @@
 #define HOLD_CHECK_NS (5 * NS_PER_S)
 /* The longest wait for the check that confirms a gap. */
 #define GAP_CHECK_NS (5 * NS_PER_S)
-/* For a read without progress.  Some back ends first load a whole listing, so a few wait longer. */
-#define READ_TIMEOUT_S 30
-#define LONG_READ_TIMEOUT_S 300
+/* For a read without progress.  Some back ends first load a whole listing, so retries wait longer. */
+#define READ_TIMEOUT_S 30u
+#define READ_TIMEOUT_MAX_S 300
 #define RETRY_DELAY_MAX_S 60
 /* The timeout of a copy: 10 minutes, plus 10 µs for each queued byte. */
 #define COPY_LIMIT_NS (600 * NS_PER_S)
@@ -369,7 +369,8 @@ lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
 	const Job *job = &archiver->lanes[lane];
 	Storage storage = archiver->settings.storage;
 
-	storage.timeout_s = job->failures % 4 == 3 ? LONG_READ_TIMEOUT_S : READ_TIMEOUT_S;
+	storage.timeout_s = Min(Max(READ_TIMEOUT_S << 2 * (job->failures % 3), archiver->slow_check_s),
+							READ_TIMEOUT_MAX_S);
 	*view = archiver->view;
 	view->pause_ns = NS_PER_S / 10;
 	view->expiry_fails = archiver->expiry_fails;
@@ -437,6 +438,8 @@ on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 	if (!archiver->view.chain.is_own)
 		return;
 	archiver->is_foreign = false;
+	archiver->slow_check_s =
+		(uint32_t) Max(3 * (now_ns - job->began_ns) / NS_PER_S + 1, archiver->slow_check_s) - 1;
 	archiver->check_at_ns = now_ns + check_interval_ns(archiver);
 	if (archiver->view.exists && archiver->view.standing == STANDING_UNKNOWN)
 		archiver->check_at_ns = now_ns;

@@ -51,8 +51,9 @@ typedef struct Archiver
 		bool is_overtaken; /* by a copy of parts */
 	} checked;
 	uint64_t check_at_ns;
-	uint64_t outdated_ns; /* when a backup was copied that no check has seen, or 0 */
-	uint32_t gap_checks;  /* consecutive ones that found a gap */
+	uint32_t slow_check_s; /* three times the longest duration, less 1 s for each later check */
+	uint64_t outdated_ns;  /* when a backup was copied that no check has seen, or 0 */
+	uint32_t gap_checks;   /* consecutive ones that found a gap */
 	uint64_t repair_at_ns;
 	uint64_t repair_pause_ns;
 	uint64_t heartbeat_at_ns;
@@ -102,6 +103,8 @@ extern bool lanes_can_drain(const Archiver *archiver);
 
 /* If it returns true, the caller takes a backup, and passes the result to schedule_end_backup(). */
 extern bool schedule_begin_backup(Archiver *archiver, bool is_urgent);
+/* The space that this backup must leave free. */
+extern uint64_t schedule_reserve_bytes(const Archiver *archiver);
 extern void schedule_end_backup(Schedule *schedule, Status status, uint64_t now_ns);
 
 /* ---- status.c ---- */

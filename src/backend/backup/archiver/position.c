@@ -67,7 +67,7 @@ archiver_read_settings(void)
 		.keep = (uint32_t) config.backup_keep,
 		.keep_bytes = (uint64_t) config.archive_keep_size,
 		.quota_bytes = config_quota(),
-		.reserve_bytes = backup_reserve_bytes(my_shm),
+		.reserve_bytes = 4 * my_shm->layout.wal_segment_bytes,
 		.deposed_ns = 2 * (uint64_t) config.election_timeout * 1000000 + DEPOSED_MARGIN_NS};
 
 	(void) snprintf(staging, sizeof(staging), "%s/" ARCHIVE_FOLDER, my_folder);

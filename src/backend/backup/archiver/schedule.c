@@ -102,6 +102,15 @@ schedule_begin_backup(Archiver *archiver, bool is_urgent)
 	return true;
 }
 
+/* [archive-18]  The backup that closes a gap may take the space that parts were allowed. */
+uint64_t
+schedule_reserve_bytes(const Archiver *archiver)
+{
+	return Min(archiver->settings.reserve_bytes, archiver->schedule.is_wanted
+													 ? (uint64_t) archiver->facts.free_bytes / 3 * 2
+													 : UINT64_MAX);
+}
+
 void
 schedule_end_backup(Schedule *schedule, Status status, uint64_t now_ns)
 {

@@ -228,11 +228,14 @@ inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogH
 	for (uint32_t at = 0;
 		 (is_own || is_named) && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
 	{
+		const CatalogHistory *last = catalog_find(catalog, entry->history_id);
+
 		/* A snapshot may precede what a history has recorded about its own earlier directories. */
 		if (entry->history_id == other->id && !is_own && !has_its_end)
 			continue;
-		/* A choice has overruled a rival's claim on this history. */
-		if (entry->history_id == own->id && other->id != own->id)
+		/* A later directory, as after a choice, has overruled a claim on its history. */
+		if (entry->history_id != other->id && !is_own &&
+			(entry->history_id == own->id || (last != NULL && last > other)))
 			continue;
 		if (entry->history_id != 0 || lineage->count == 0)
 			lineage_add(lineage, *entry);

@@ -352,6 +352,10 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 	if (result == SEND_DONE && place->settings->kind->has_histories && 0 < chain->unread_ends &&
 		chain->unread_ends <= UNREADABLE_AFTER_FAILURES)
 		return SEND_UNDECIDED;
+	/* After a refusal, only a comparison shows which side this member is on. */
+	if (result == SEND_DONE && place->settings->kind->has_histories && *listed->refusal != '\0' &&
+		!chain->is_own && chain->end.index < last_part)
+		result = owner_refuse(place, OTHER_HISTORY);
 	if (result == SEND_DONE)
 		result = chain_compare_end(place, Max(last_part, base.last_index));
 	if (result != SEND_DONE)

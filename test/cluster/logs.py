@@ -47,7 +47,7 @@ def loggers(node: Node) -> list[int]:
 
 
 def reads_a_pipe(pid: int) -> bool:
-    with contextlib.suppress(FileNotFoundError):        # its connection ends, and so does the process
+    with contextlib.suppress(FileNotFoundError, PermissionError):        # its connection ends, and so does the process
         for descriptor in os.listdir("/proc/%d/fd" % pid):
             with open("/proc/%d/fdinfo/%s" % (pid, descriptor)) as f:
                 flags = int(re.search(r"flags:\s+(\d+)", f.read()).group(1), 8)

@@ -133,7 +133,7 @@ def test_over_unix_sockets(server: str) -> None:
 def descriptors_of(pid: int) -> int:
     try:
         return len(os.listdir("/proc/%d/fd" % pid))
-    except FileNotFoundError:           # it has ended
+    except (FileNotFoundError, PermissionError):        # it has ended; /proc gives a zombie to root
         return 0
 
 

@@ -44,6 +44,7 @@ LOAD, EQUAL, AT_LEAST, ANY_BIT, RETURN = 0x20, 0x15, 0x35, 0x45, 0x06        # B
 ALLOW, ERROR, KILL = 0x7FFF0000, 0x00050000, 0x80000000                     # SECCOMP_RET_...
 NUMBER, FIRST, SECOND, THIRD = 0, 16, 24, 32                                # places in struct seccomp_data; of arguments the lower half
 PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, MODE_FILTER = 38, 22, 2
+PR_GET_DUMPABLE, PR_SET_DUMPABLE, CAP_SYS_PTRACE = 3, 4, 19
 
 Step = tuple[int, int, int, int]            # code, steps to skip if true, if false, value
 
@@ -115,6 +116,25 @@ def install(steps: list[Step]) -> None:
     for call in ((PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), (PR_SET_SECCOMP, MODE_FILTER, ctypes.byref(program))):
         if libc.prctl(*call) != 0:
             sys.exit("prctl: " + os.strerror(ctypes.get_errno()))
+
+
+def stays_dumpable() -> bool:
+    """Whether the filter of keep_inspectable() applies, which may be inherited."""
+    prctl = ctypes.CDLL(None).prctl
+    prctl(PR_SET_DUMPABLE, 0, 0, 0, 0)
+    stayed = prctl(PR_GET_DUMPABLE, 0, 0, 0, 0) == 1
+    prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)
+    return stayed
+
+
+def keep_inspectable() -> None:
+    """Without CAP_SYS_PTRACE, makes PR_SET_DUMPABLE a no-op for all descendants.
+
+    Otherwise /proc would hide a server's memory and descriptors.  The router could not tell which member is calling, and would partition nothing."""
+    with open("/proc/self/status") as status:
+        capabilities = int(status.read().split("CapEff:")[1].split()[0], 16)
+    if not capabilities & 1 << CAP_SYS_PTRACE and not stays_dumpable():
+        install([(LOAD, 0, 0, NUMBER), (EQUAL, 0, 3, numbers()["prctl"]), (LOAD, 0, 0, FIRST), (EQUAL, 0, 1, PR_SET_DUMPABLE), (RETURN, 0, 0, ERROR | 0)])
 
 
 if __name__ == "__main__":

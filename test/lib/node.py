@@ -29,6 +29,8 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
+from filtered import keep_inspectable
+
 TOP = os.path.realpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
 sys.path.insert(0, os.path.join(TOP, "test", "conformance"))
 
@@ -38,6 +40,8 @@ if threading.current_thread() is threading.main_thread():
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:       # nohup: this test goes on without its terminal.  What it starts inherits no handler
         signal.signal(signal.SIGHUP, lambda *_: None)
+
+keep_inspectable()
 
 # Seconds to wait for anything that must happen.  Every other limit for a hanging test is a multiple of it.
 PATIENCE = float(os.environ.get("TEST_TIMEOUT") or 60)

@@ -14,7 +14,7 @@ import pytest
 
 from cluster import Cluster
 from follow import Tools, begins, do, restore, revision_of
-from node import Client, Node, Tls, error_of, free_ports, wait_until
+from node import Client, Node, Tls, error_of, free_ports, standing_still, wait_until
 from upgrade import LAST, released
 
 pytestmark = pytest.mark.slow
@@ -149,6 +149,49 @@ def test_disabled_and_enabled(tools, source, node):
     do(tools, source, "auth enable")
     catch_up(tools, source, node, ROOT)
     assert not is_open(node)
+
+
+def test_refused_by_the_source(tools, source, node):
+    """The command cannot copy the users, and says what that means for the standby.  A restart of the source makes it notice at once."""
+    def warns(command, text):
+        source.stop()
+        source.start()
+        wait_until(lambda: any(text in line for line in command.complaints), "it warns")
+
+    as_root(tools, source, "user add copier:x", "user grant-role copier root", "auth disable")
+    with tools.follow([source], [node]) as command:
+        begins(command)
+        with standing_still(command.process.pid):
+            do(tools, source, "user add late:x", "auth enable")
+        warns(command, "gives its data to clients without credentials")
+    with tools.follow([source], [node], "--user=copier:x") as command:
+        begins(command)
+        assert not is_open(node)
+        as_root(tools, source, "user delete copier")
+        warns(command, "still accepts the previous passwords")
+
+
+def test_lost_credentials(tools, source, node, authority):
+    """Whoever controls the standby's flags can promote it without any password."""
+    catch_up(tools, source, node, ROOT)
+    source.stop()
+    node.stop()
+    cert, key = authority.issue("root", ip="127.0.0.1")
+    node.flags += ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"]
+    node.tls = Tls(authority.cert, cert, key)
+    node.launch()
+    words = ["--cacert", authority.cert, "--cert", cert, "--key", key]
+    do(tools, node, " ".join(["follow --switch --lost", *words]))
+    assert "payroll" in tools.run([node], *words, "get", "secret").stdout
+
+
+@pytest.mark.parametrize("alarm", [1, 2])
+def test_login_during_an_alarm(tools, source, node, alarm):
+    catch_up(tools, source, node, ROOT)
+    client = Client(node.endpoint).connect()
+    client.metadata = [("token", token_of(client, "root", "first"))]
+    client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1, memberID=1, alarm=alarm))
+    as_root(tools, node, "alarm disarm", "follow --switch --lost", "put a 1")
 
 
 def test_entries_of_an_older_command(tools, source, node):

@@ -358,6 +358,24 @@ drain_watch(void)
 }
 
 /*
+ * The users cannot be copied any more.  Protecting the new cluster with those that it has could lock
+ * its operator out, because they need not include an administrator.
+ */
+static void
+warn_of_stale_users(void)
+{
+	bool is_protected;
+
+	target_flush();
+	is_protected = target_begin().is_enabled;
+	if (!target.is_promoted)
+		ctl_complain("Warning: the old cluster refuses this command, so the new cluster %s: "
+					 "restart the command with valid credentials in --user",
+					 is_protected ? "still accepts the previous passwords"
+								  : "gives its data to clients without credentials");
+}
+
+/*
  * Returns once there is a verified connection or target.is_promoted is set.  Retries forever only
  * without --switch, and after replication has begun.
  */
@@ -367,6 +385,7 @@ reconnect(void)
 	bool retries_forever = state.has_begun && !options.is_switch;
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
 	bool may_retry = false;
+	bool was_refused = false;
 	int64_t give_up = INT64_MAX;
 	int64_t warned_at = 0;
 
@@ -382,6 +401,12 @@ reconnect(void)
 			ctl_complain("%snot replicating, at revision %" PRId64 ": retrying (%s)",
 						 isatty(STDERR_FILENO) ? "\n" : "", target.revision, source.why);
 			warned_at = now;
+		}
+		/* A refusal on the previous connection may only mean that its token had expired. */
+		if (retries_forever && tried > 0 && !was_refused && source_wants_credentials())
+		{
+			was_refused = true;
+			warn_of_stale_users();
 		}
 		if (!retries_forever && tried == 1)
 			give_up = Min(now + ctl.command_timeout, target.deadline);

@@ -50,6 +50,8 @@ extern bool source_connect(const char *endpoint, bool *may_retry);
  */
 extern void source_drop(const char *why);
 extern void source_end_watch(void);
+/* Does the last failure show that the old cluster has authentication, and refuses this command? */
+extern bool source_wants_credentials(void);
 /* Exits if the response is from a different cluster than the first one. */
 extern void source_check_header(const Etcdserverpb__ResponseHeader *header);
 /* Opens source.watch for all keys. */

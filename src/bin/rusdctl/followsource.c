@@ -152,6 +152,20 @@ source_end_watch(void)
 	failed_client = NULL;
 }
 
+/* etcd's protocol tells these errors from other invalid arguments only by their texts. */
+bool
+source_wants_credentials(void)
+{
+	static const char *const refusals[] = {"user name is empty", "user name not found",
+										   "authentication failed", "permission denied",
+										   "invalid auth token"};
+
+	for (size_t i = 0; i < lengthof(refusals); i++)
+		if (strstr(source.why, ctl_printf("etcdserver: %s", refusals[i])) != NULL)
+			return true;
+	return false;
+}
+
 /* ---- calls ---- */
 
 void

@@ -8,20 +8,25 @@ import contextlib
 import http.client
 import os
 import re
+import resource
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from filtered import stays_dumpable
 from monitored import get, plain
 from node import PATIENCE, Client, Node, Tls, children_of, free_ports, missing, standing_still, state_of, wait_until
 
 pytestmark = pytest.mark.slow
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to look into the processes")
 
+AS_NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
 JWT_KEY = b"a-key-that-signs-all-tokens-here"
 
 
@@ -146,6 +151,20 @@ def test_unusual_clients(node):
     assert not node.logged("metrics relay") and not node.logged("did not finish in time")
 
 
+@pytest.mark.parametrize("is_secured", [False, True])
+def test_limit_on_open_files(node, is_secured):
+    """A connection takes two descriptors.  Idle ones give way to probes, and one that is in use stays."""
+    resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (96, 96))
+    for pid in node.of_kind("relay"):
+        os.kill(pid, signal.SIGKILL)
+        wait_until(lambda pid=pid: state_of(pid) == "Z", "the relay ends")
+    scraper, *others = [connect(node.secured_port, node.tls) if is_secured else connect(node.open_port) for _ in range(55)]
+    for other in others:
+        assert exchange(other, "GET", "/livez")[0] == exchange(scraper, "GET", "/livez")[0] == 200
+    assert others[0].sock.recv(1) == b""
+    node.tells("raise the limit on open files", "the operator is told")
+
+
 def test_revocation(node, authority):
     tls = Tls(authority.cert, *authority.issue("prometheus"))
     assert get(connect(node.secured_port, tls), "/livez")[0] == 200
@@ -153,6 +172,30 @@ def test_revocation(node, authority):
     with pytest.raises(OSError):
         get(connect(node.secured_port, tls), "/livez")
     assert get(connect(node.secured_port, node.tls), "/livez")[0] == 200
+
+
+def test_half_finished_renewal(node, authority):
+    """The relay gets a new CRL while the key is unusable, and a new certificate while the CRL is [tls-3]."""
+    def presented():
+        with contextlib.closing(connect(node.secured_port, node.tls)) as connection:
+            assert exchange(connection, "GET", "/livez")[0] == 200
+            return ssl.DER_cert_to_PEM_cert(connection.sock.getpeercert(True))
+
+    cert, key, crl = [Path(node.flags[node.flags.index(flag) + 1]) for flag in ("--cert-file", "--key-file", "--client-crl-file")]
+    new_cert, new_key = authority.issue("renewed", ip="127.0.0.1")
+    scraper, earlier = Tls(authority.cert, *authority.issue("prometheus")), connect(node.secured_port, node.tls)
+    assert get(connect(node.secured_port, scraper), "/livez")[0] == exchange(earlier, "GET", "/livez")[0] == 200
+    os.rename(new_key, key)
+    authority.revoke(scraper.cert)
+    for is_finished in (False, True):
+        if is_finished:
+            crl.write_text("garbage")
+            os.rename(new_cert, cert)
+        assert presented() == cert.read_text()
+        with pytest.raises(OSError):
+            get(connect(node.secured_port, scraper), "/livez")
+        assert exchange(earlier, "GET", "/metrics")[0] == 200
+    assert not node.logged("metrics relay")
 
 
 def test_failures(node):
@@ -171,10 +214,27 @@ def test_failures(node):
 @pytest.mark.plain
 def test_no_core_dumps(program):
     """/proc gives the files of a process to root's group if it is not dumpable, which every kind of core_pattern respects."""
-    class InAnotherGroup(Node):
+    class Unprivileged(Node):
         def argv(self):
-            return ["setpriv", "--regid=4711", "--clear-groups", *super().argv()]
+            os.chmod(self.directory, 0o777)
+            return [*AS_NOBODY, *super().argv()]
 
-    with InAnotherGroup(program, ["--listen-metrics-urls=http://127.0.0.1:%d" % free_ports(1)[0]]) as node:
+    if stays_dumpable():
+        pytest.skip("needs CAP_SYS_PTRACE")
+    with Unprivileged(program, ["--listen-metrics-urls=http://127.0.0.1:%d" % free_ports(1)[0]]) as node:
         for pid in [node.pid, *(pid for pid, kind in node.processes().items() if kind != "backend")]:
-            assert (os.stat("/proc/%d" % pid).st_gid, os.stat("/proc/%d/mem" % pid).st_gid) == (4711, 0)
+            assert (os.stat("/proc/%d" % pid).st_gid, os.stat("/proc/%d/mem" % pid).st_gid) == (65534, 0)
+        # The server's own uses of /proc must survive that.
+        assert not node.logged("/proc is not mounted")
+        for name in ("open_fds", "resident_memory_bytes", "cpu_seconds_total"):
+            wait_until(lambda name=name: node.metrics()["process_" + name] > 0, "the collector samples " + name)
+
+
+@needs_root
+@pytest.mark.plain
+def test_unprivileged_tests_see_descriptors(program):
+    """The router depends on that, and a run as root would not notice its loss."""
+    script = "import node, os, sys\nwith node.Node(sys.argv[1], ports=list(map(int, sys.argv[2:]))) as one: print(os.readlink('/proc/%d/fd/0' % one.pid))"
+    done = subprocess.run([*AS_NOBODY, sys.executable, "-c", script, program, *map(str, free_ports(2))], cwd="test/lib",
+                          env={"PATH": os.defpath, "TMPDIR": os.environ["TMPDIR"], "RUSD_WAL_SEGMENT_SIZE": "4MiB"}, capture_output=True, text=True, check=False)
+    assert done.stdout == "/dev/null\n", done.stderr

@@ -17,6 +17,7 @@
 #include "rusd.h"
 
 #include <poll.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "api/front/front.h"
@@ -30,6 +31,8 @@
 #define RELAY_REQUEST_BYTES (32 * 1024)
 #define RELAY_WRITES_PER_TURN 16
 #define RELAY_ARRIVALS_PER_TURN 64
+/* For the channel, the server log, a TLS update and an arriving connection. */
+#define RELAY_SPARE_FILES 32
 #define RELAY_LINGER_NS ((uint64_t) 500 * NS_PER_MS)
 /* Without its backend, a connection counts against no limit.  It gets this long for its output. */
 #define RELAY_ORPHAN_NS ((uint64_t) 5000 * NS_PER_MS)
@@ -43,6 +46,7 @@ typedef struct Relayed
 	NetSession *net;
 	uint64_t deadline_ns; /* of the phase */
 	uint64_t due_ns;
+	uint64_t active_ns; /* its arrival or last turn */
 	int client_waits;
 	bool is_input_over;
 	bool is_orphan;                       /* the backend has closed its side */
@@ -59,6 +63,7 @@ static struct
 	Relayed **all;
 	struct pollfd *polled; /* the client and the backend of each connection, then the channel */
 	size_t count, capacity;
+	uint64_t count_max; /* by the limit on open files */
 } relay;
 
 /* ---- responses ---- */
@@ -330,6 +335,7 @@ relay_turn(Relayed *relayed, const struct pollfd polled[2], uint64_t now_ns)
 		(polled[0].revents & (POLLERR | POLLHUP)) == 0 || relayed->phase != SESSION_SERVES;
 
 	relayed->due_ns = UINT64_MAX;
+	relayed->active_ns = now_ns;
 	if ((polled[1].revents & ~POLLIN) != 0 && !relayed->is_orphan)
 	{
 		relayed->is_orphan = true;
@@ -372,11 +378,39 @@ relay_reserve(void)
 }
 
 static void
+relay_free(Relayed *relayed)
+{
+	close(relayed->connection.socket);
+	close(relayed->response.backend);
+	free(relayed);
+}
+
+/* Idle connections must not use up the descriptors that a probe needs. */
+static void
+relay_evict(uint64_t now_ns)
+{
+	Relayed **idlest = relay.all;
+
+	for (size_t i = 1; i < relay.count; i++)
+		if (relay.all[i]->active_ns < (*idlest)->active_ns)
+			idlest = &relay.all[i];
+	log_warn("closing the least recently used metrics connection: raise the limit on open files",
+			 LOG_TEXT("remote-addr", (*idlest)->connection.peer));
+	if ((*idlest)->phase != SESSION_LINGERS)
+		relay_end(*idlest, now_ns);
+	relay_free(*idlest);
+	*idlest = relay.all[--relay.count];
+}
+
+static void
 relay_add(const RelayMessage *message, int client, int backend)
 {
 	Relayed *relayed = memset(relay_resize(NULL, sizeof(Relayed)), 0, sizeof(Relayed));
 	Line line;
 
+	relayed->active_ns = clock_os.monotonic_ns(&clock_os);
+	if (relay.count >= relay.count_max)
+		relay_evict(relayed->active_ns);
 	relay_memory_init(&relayed->memory);
 	relayed->phase = SESSION_HANDSHAKE;
 	relayed->deadline_ns = message->sent_ns + TLS_HANDSHAKE_NS;
@@ -451,6 +485,10 @@ relay_sleep(int channel)
 does_not_return void
 session_main_relay(int channel, uint32_t tls_version)
 {
+	struct rlimit files = {.rlim_cur = RLIM_INFINITY};
+
+	(void) getrlimit(RLIMIT_NOFILE, &files);
+	relay.count_max = (Max(files.rlim_cur, RELAY_SPARE_FILES + 2) - RELAY_SPARE_FILES) / 2;
 	relay.tls_version = tls_version;
 	relay_reserve();
 	for (;;)
@@ -468,13 +506,9 @@ session_main_relay(int channel, uint32_t tls_version)
 				polled[0].revents != 0 || polled[1].revents != 0 || relayed->due_ns <= now_ns;
 
 			if (!has_work || relay_turn(relayed, polled, now_ns))
-			{
 				relay.all[kept++] = relayed;
-				continue;
-			}
-			close(relayed->connection.socket);
-			close(relayed->response.backend);
-			free(relayed);
+			else
+				relay_free(relayed);
 		}
 		relay.count = kept;
 		for (int i = 0; i < RELAY_ARRIVALS_PER_TURN && relay_receive(channel); i++)

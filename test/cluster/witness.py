@@ -266,6 +266,30 @@ def test_who_lacks_writes_waits(options) -> None:
         wait_well(cluster)
 
 
+def test_the_recorded_member_has_the_shorter_log(options) -> None:
+    """Two of three members run.  The witness stands for one that lacks the other's last entries, as after a lost unflushed tail."""
+    with tempfile.TemporaryDirectory(prefix="rusd-votes.") as directory, Cluster(options.server, 3, election_ms=ELECTION_MS) as cluster:
+        cluster.start()
+        cluster.all_write(b"k")
+        give_witness(cluster, "file://" + directory)
+        cluster.all_write(b"promoted")
+        ahead = cluster.members[cluster.wait_leader()]
+        behind, third = (member for member in cluster.members.values() if member is not ahead)
+        header = behind.told_status().header
+        record = os.path.join(directory, "%x-%x" % (header.cluster_id, witness_id(ahead)))
+        behind.stop()
+        with contextlib.closing(Client(ahead.endpoint)) as client:
+            term = client.put(b"tail", b"1").header.raft_term
+        third.stop(signal.SIGKILL)
+        ahead.stop(signal.SIGKILL)
+        version = max(map(int, os.listdir(record))) + 1
+        os.symlink("term=%d member=%x log-term=%d" % (term, header.member_id, header.raft_term), os.path.join(record, str(version)))
+        cluster.start([ahead, behind])
+        with contextlib.closing(Client(behind.endpoint)) as client:
+            client.put(b"again", b"1")
+            assert client.range(b"tail").count == 1
+
+
 def test_a_question_without_an_answer_is_told(options) -> None:
     """The witness may have voted, and would then refuse the other member.  So the cluster is not well before its next term."""
     with Witness(options.witness) as witness, far_away(witness) as (url, far), two(options.server, url, seed=options.seed) as cluster:

@@ -101,6 +101,15 @@ witness_accepts(const World *world, uint32_t members)
 	return witness->is_there && witness->has_record;
 }
 
+/* A bit for the member that the witness stands for, and whose vote it follows [raft-31]. */
+static uint32_t
+recorded_member(const World *world)
+{
+	uint64_t id = world->witness.record.member;
+
+	return id != 0 ? 1u << (id - SIM_FIRST_ID) : 0;
+}
+
 /* Returns a smallest majority of voters, often without the leader, or 0 if there is none. */
 static uint32_t
 choose_majority(World *world)
@@ -110,7 +119,7 @@ choose_majority(World *world)
 	uint32_t voters = model_count_members(world->history, MODEL_VOTER) +
 					  (model->members[SIM_WITNESS] == MODEL_VOTER);
 	uint32_t needed = voters / 2 + 1;
-	uint32_t chosen = 0;
+	uint32_t chosen = 0, kept = 0;
 
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
@@ -119,14 +128,18 @@ choose_majority(World *world)
 		if (model->members[i] == MODEL_VOTER && member->state == MEMBER_UP)
 			chosen |= 1u << i;
 	}
-	if (witness_accepts(world, chosen) && sim_percent(&world->chaos, 70))
+	if (!witness_accepts(world, chosen))
+		kept = chosen & recorded_member(world);
+	if ((kept != 0 || witness_accepts(world, chosen)) && sim_percent(&world->chaos, 70))
 		needed--;
+	else
+		kept = 0;
 	if (count_members(chosen) < needed)
 		return 0;
 	if (leader != NULL && count_members(chosen) > needed && sim_percent(&world->chaos, 60))
-		chosen &= ~(1u << leader->number);
+		chosen &= kept | ~(1u << leader->number);
 	while (count_members(chosen) > needed)
-		chosen &= ~(1u << sim_below(&world->chaos, world->member_count));
+		chosen &= kept | ~(1u << sim_below(&world->chaos, world->member_count));
 	if (2 * needed <= voters)
 		sim_tell(world, NULL, SIM_CORE_WITH_WITNESS, 0, 0);
 	return chosen;

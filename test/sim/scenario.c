@@ -32,15 +32,21 @@ scenario_begin(Scenario *scenario, uint32_t voters)
 }
 
 void
+begin_with_witness(Scenario *scenario, uint32_t voters)
+{
+	begin_with(scenario, voters, true);
+	start_members(scenario, 1, voters);
+	stand_for_election(scenario, 1);
+	settle(scenario);
+}
+
+void
 begin_pair(Scenario *scenario)
 {
 	FILE *tells = scenario->model->tell;
 
 	scenario->model->tell = NULL;
-	begin_with(scenario, 2, true);
-	start_members(scenario, 1, 2);
-	stand_for_election(scenario, 1);
-	settle(scenario);
+	begin_with_witness(scenario, 2);
 	scenario->model->tell = tells;
 	REQUIRE(scenario, core_of(scenario, 1)->role == ROLE_LEADER);
 	REQUIRE(scenario, model_record(model_witness(scenario->model, PAIR_WITNESS)).term == 0);

@@ -38,6 +38,8 @@ extern void begin_led(Scenario *scenario, uint32_t voters, uint64_t last);
 /* The same with members 1 and 2 and a witness. */
 #define PAIR_WITNESS (MEMBERS + 1)
 extern void begin_pair(Scenario *scenario);
+/* So many members and a witness elect member 1. */
+extern void begin_with_witness(Scenario *scenario, uint32_t voters);
 /* What was told before, without telling it again. */
 extern void quietly(Scenario *scenario, void (*play)(Scenario *scenario));
 /* A line of the narrator. */
@@ -103,6 +105,7 @@ extern void scenario_follower_takes_over(Scenario *scenario);
 extern void scenario_old_log_is_refused(Scenario *scenario);
 extern void scenario_members_return(Scenario *scenario);
 extern void scenario_race_for_the_vote(Scenario *scenario);
+extern void scenario_holder_loses_its_tail(Scenario *scenario);
 extern void scenario_witness_forgets(Scenario *scenario);
 
 #endif /* SCENARIO_H */

@@ -351,11 +351,36 @@ is_lost(Model *model)
 		   model_witness(model, newest->witness.id)->stored.number == 0;
 }
 
+/* Is the member a voter whose log and vote floor let it vote for this candidate? */
+static bool
+would_vote(Model *model, uint64_t id, const Raft *candidate)
+{
+	const RaftConfiguration *configuration = &candidate->configuration;
+	uint32_t place = raft_configuration_find(configuration, id);
+	VoteFloor last = {candidate->last_term, candidate->last_index};
+	const Raft *voter;
+
+	if (place == configuration->member_count || configuration->members[place].is_learner != 0)
+		return false;
+	voter = &model_member(model, id)->raft;
+	return !vote_floor_is_below(last, (VoteFloor){voter->last_term, voter->last_index}) &&
+		   !vote_floor_is_below(last, voter->vote_floor);
+}
+
+/* [raft-31] The member must campaign first, and be refused by the candidate. */
+static bool
+would_endorse(Model *model, uint64_t id, const Raft *candidate)
+{
+	const Raft *voter = would_vote(model, id, candidate) ? &model_member(model, id)->raft : NULL;
+
+	return voter != NULL && voter->votes && !raft_has_vote_floor(voter) &&
+		   !would_vote(model, candidate->member_id, voter);
+}
+
 /* Would the voters of its configuration elect this member, by their logs and vote floors? */
 static bool
 is_electable(Model *model, const Raft *raft)
 {
-	VoteFloor last = {raft->last_term, raft->last_index};
 	uint32_t votes = 0;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
@@ -369,18 +394,16 @@ is_electable(Model *model, const Raft *raft)
 			const Witness *witness = model_witness(model, id);
 			WitnessRecord record = model_record(witness);
 			RaftMessage question = {
-				.from = raft->member_id, .term = INDEX_MAX, .log_term = last.term};
+				.from = raft->member_id,
+				.term = INDEX_MAX,
+				.log_term = raft->last_term,
+				.endorser = would_endorse(model, record.member, raft) ? record.member : 0};
 
 			votes += witness->stored.number != 0 && raft->change_count == 0 &&
 					 witness_votes_for(&record, &question);
 		}
 		else
-		{
-			const Raft *voter = &model_member(model, id)->raft;
-
-			votes += !vote_floor_is_below(last, (VoteFloor){voter->last_term, voter->last_index}) &&
-					 !vote_floor_is_below(last, voter->vote_floor);
-		}
+			votes += would_vote(model, id, raft);
 	}
 	return raft->votes && !raft_has_vote_floor(raft) && 2 * votes > raft->voters_count;
 }

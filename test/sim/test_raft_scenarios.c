@@ -38,6 +38,7 @@ static const struct
 	{"old-log-is-refused", scenario_old_log_is_refused},
 	{"members-return", scenario_members_return},
 	{"race-for-the-vote", scenario_race_for_the_vote},
+	{"holder-loses-its-tail", scenario_holder_loses_its_tail},
 	{"witness-forgets", scenario_witness_forgets},
 };
 #define SCENARIOS (sizeof(scenarios) / sizeof(scenarios[0]))

@@ -1,6 +1,6 @@
 /*
  * witnessplays.c
- *	  Scenarios of the core: two members and a witness.
+ *	  Scenarios of the core: clusters with a witness.
  *
  * test/sim/witnessplays.c
  */
@@ -154,6 +154,43 @@ scenario_race_for_the_vote(Scenario *scenario)
 	pass_together(scenario, 2);
 	REQUIRE(scenario, core_of(scenario, 1)->leader_id == 2);
 	REQUIRE(scenario, term_of_entry(scenario, 1, 3) == 3);
+}
+
+static void
+begin_two_of_three(Scenario *scenario)
+{
+	begin_with_witness(scenario, 3);
+	crash(scenario, 3);
+	pass_together(scenario, SILENCE);
+	REQUIRE(scenario, raft_holds_witness(core_of(scenario, 1)));
+}
+
+void
+scenario_holder_loses_its_tail(Scenario *scenario)
+{
+	quietly(scenario, begin_two_of_three);
+	say(scenario,
+		"Of three members, member 3 is down, and member 1 leads with the witness.  It crashes when "
+		"only member 2 has flushed entry 3.");
+	stall(scenario, 1, true);
+	propose(scenario, 1, 1);
+	settle(scenario);
+	crash(scenario, 1);
+	start(scenario, 1);
+	stall(scenario, 1, false);
+	REQUIRE(scenario, core_of(scenario, 1)->last_index == 2);
+	say(scenario, "Member 2 refuses the shorter log.");
+	stand_for_election(scenario, 1);
+	settle(scenario);
+	REQUIRE(scenario, core_of(scenario, 1)->role == ROLE_PRE_CANDIDATE);
+	say(scenario, "The witness refuses member 2 until it has the vote of member 1.");
+	stand_for_election(scenario, 2);
+	settle(scenario);
+	tick(scenario, 2, 1);
+	settle(scenario);
+	REQUIRE(scenario, raft_holds_witness(core_of(scenario, 2)));
+	REQUIRE(scenario, core_of(scenario, 2)->commit_index == 4);
+	REQUIRE(scenario, term_of_entry(scenario, 1, 3) == 2);
 }
 
 void

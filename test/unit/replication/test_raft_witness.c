@@ -838,6 +838,43 @@ a_removed_member_never_campaigns(void **state)
 	assert_int_equal(world.raft.role, ROLE_FOLLOWER);
 }
 
+/* [raft-31] A pre-vote binds nobody: the endorser may still commit more with the witness. */
+static void
+only_a_vote_endorses_a_vote(void **state)
+{
+	World world = {
+		.configuration = {.member_count = 4,
+						  .members = {{ME, 0}, {A, 0}, {B, 0}, {WITNESS, MEMBER_WITNESS}}}};
+	RaftMessage denial = {
+		.kind = MESSAGE_PRE_VOTE_ANSWER, .from = WITNESS, .term = 3, .reject = true, .endorser = A};
+
+	(void) state;
+	start_with(&world, (HardState){.term = 3, .commit_index = 9, .commit_term = 3}, 10, 3);
+	tick_until_it_asks(&world);
+	step(&world, TICK);
+	receive(&world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = A, .term = 4});
+	receive(&world, denial);
+	/* A could win by itself, until its request shows a shorter log. */
+	assert_null(said(&world, MESSAGE_PRE_VOTE, WITNESS));
+	receive(&world, (RaftMessage){
+						.kind = MESSAGE_PRE_VOTE, .from = A, .term = 4, .index = 9, .log_term = 3});
+	step(&world, TICK);
+	assert_int_equal(said(&world, MESSAGE_PRE_VOTE, WITNESS)->endorser, A);
+	receive(&world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = WITNESS, .term = 4});
+	assert_int_equal(said(&world, MESSAGE_VOTE, WITNESS)->endorser, 0);
+	step(&world, HARD_STATE_APPENDED(10, 5000));
+	step(&world, FLUSHED(5000));
+	denial.kind = MESSAGE_VOTE_ANSWER;
+	denial.term = 4;
+	receive(&world, denial);
+	assert_null(said(&world, MESSAGE_VOTE, WITNESS));
+	receive(&world, (RaftMessage){.kind = MESSAGE_VOTE_ANSWER, .from = A, .term = 4});
+	assert_int_equal(said(&world, MESSAGE_VOTE, WITNESS)->endorser, A);
+	assert_int_equal(world.raft.role, ROLE_CANDIDATE);
+	hear_vote(&world);
+	assert_true(raft_holds_witness(&world.raft));
+}
+
 int
 main(void)
 {
@@ -869,6 +906,7 @@ main(void)
 		cmocka_unit_test(the_record_is_created_after_an_election),
 		cmocka_unit_test(a_voided_addition_creates_no_record),
 		cmocka_unit_test(a_removed_member_never_campaigns),
+		cmocka_unit_test(only_a_vote_endorses_a_vote),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -111,6 +111,30 @@ the_witness_votes_for_who_has_all_that_was_acknowledged(void **state)
 	assert_false(votes((WitnessRecord){0}, 2, B, 0));
 }
 
+/* [raft-31] */
+static void
+the_witness_follows_the_recorded_member(void **state)
+{
+	const WitnessRecord record = {.term = 7, .member = A, .log_term = 6};
+	RaftMessage request = {
+		.kind = MESSAGE_VOTE, .from = B, .term = 8, .log_term = 7, .endorser = B};
+
+	(void) state;
+	assert_false(witness_votes_for(&record, &request));
+	assert_int_equal(witness_vote_response(&record, &request).endorser, A);
+	request.endorser = A;
+	assert_true(witness_votes_for(&record, &request));
+	assert_int_equal(witness_record_after(&record, &request).member, B);
+	/* A denial that no endorsement reverses names nobody, or the candidate would ask without end. */
+	request.term = 7;
+	assert_false(witness_votes_for(&record, &request));
+	assert_int_equal(witness_vote_response(&record, &request).endorser, 0);
+	request.term = 8;
+	request.log_term = 5;
+	assert_false(witness_votes_for(&record, &request));
+	assert_int_equal(witness_vote_response(&record, &request).endorser, 0);
+}
+
 static void
 an_answer_is_one_that_the_core_takes(void **state)
 {
@@ -602,6 +626,7 @@ main(void)
 		cmocka_unit_test(a_record_is_a_line_of_text),
 		cmocka_unit_test(any_other_text_is_refused),
 		cmocka_unit_test(the_witness_votes_for_who_has_all_that_was_acknowledged),
+		cmocka_unit_test(the_witness_follows_the_recorded_member),
 		cmocka_unit_test(an_answer_is_one_that_the_core_takes),
 		cmocka_unit_test(of_two_who_replace_a_record_one_wins),
 		cmocka_unit_test(a_dry_run_detects_a_read_only_directory),

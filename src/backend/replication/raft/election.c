@@ -159,6 +159,22 @@ vote_bit(const Raft *raft, uint64_t member_id)
 	return UINT64_C(1) << place;
 }
 
+/*
+ * [raft-31] Has the member that the witness stands for granted the current vote or pre-vote?  That is
+ * used only if this member has refused its shorter log.  Otherwise the two would take the witness from
+ * each other whenever one of them waits for a slow voter.
+ */
+static bool
+is_endorsed(const Raft *raft)
+{
+	uint64_t granted = FAULT(witness_endorser_assumed) ? UINT64_MAX : raft->granted;
+	uint32_t place = raft_configuration_find(&raft->configuration, raft->witness.endorser);
+
+	return (raft->role == ROLE_PRE_CANDIDATE || raft->role == ROLE_CANDIDATE) &&
+		   (granted & vote_bit(raft, raft->witness.endorser)) != 0 &&
+		   raft->progress[place].behind_term == raft->last_term;
+}
+
 static RaftMessage *
 ask_voter(Raft *raft, RaftMessageKind kind, uint64_t id, RaftUpdate *update)
 {
@@ -189,6 +205,7 @@ raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update)
 	if (raft_is_leaving(raft))
 		return;
 	question = ask_voter(raft, kind, raft->witness.id, update);
+	question->endorser = is_endorsed(raft) ? raft->witness.endorser : 0;
 	question->to_learner = !raft->witness.votes;
 	question->may_create = question->to_learner && (raft->added_witness == raft->witness.id ||
 													FAULT(witness_each_leader_creates));
@@ -314,6 +331,13 @@ count_votes(Raft *raft, RaftUpdate *update)
 		if (needs_witness)
 			raft_ask_witness(raft, MESSAGE_VOTE, update);
 	}
+	else if ((raft->rejected & witness) != 0 && is_endorsed(raft))
+	{
+		raft->rejected &= ~witness;
+		raft->witness.denied_term = 0;
+		raft_ask_witness(raft, raft->role == ROLE_CANDIDATE ? MESSAGE_VOTE : MESSAGE_PRE_VOTE,
+						 update);
+	}
 	else if (count_bits(raft->rejected) >= raft_majority(raft))
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
@@ -391,7 +415,10 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 	if (pre_vote && voter != NULL)
 		voter->echoes = message->round != 0;
 	if (message->reject && message->from == raft->witness.id)
+	{
 		raft->witness.denied_term = raft->hard_state.term;
+		raft->witness.endorser = message->endorser;
+	}
 	if (!pre_vote && !message->reject && raft->role != ROLE_CANDIDATE && raft->term_votes != 0 &&
 		(vote_bit(raft, message->from) & ~raft->term_votes) != 0)
 		resume_election(raft, update);
@@ -454,8 +481,11 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 {
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE;
 	bool grant = is_up_to_date(raft, message) && raft_floor_admits(raft, message);
+	RaftProgress *candidate = raft_progress_of(raft, message->from);
 	RaftMessage *answer;
 
+	if (candidate != NULL)
+		candidate->behind_term = is_up_to_date(raft, message) ? 0 : raft->last_term;
 	if (pre_vote)
 	{
 		grant = grant && message->term > raft->hard_state.term && !raft_is_stalled(raft) &&

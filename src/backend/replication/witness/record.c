@@ -6,7 +6,7 @@
  * recorded term.  The length of that log is unknown, because the member may have acknowledged
  * entries alone.  So any other candidate must have an entry of a later term.  That proves that a
  * majority has left the old term without the witness, and that the candidate has everything
- * acknowledged before.
+ * acknowledged before.  The recorded member's own vote for the candidate proves the latter too.
  *
  * src/backend/replication/witness/record.c
  */
@@ -80,10 +80,12 @@ witness_votes_for(const WitnessRecord *record, const RaftMessage *request)
 		(FAULT(witness_same_term) && last_term == record->term))
 		return true;
 	/*
-	 * Accept the recorded member, but not a copy of its directory that ends before the recorded log
-	 * term.
+	 * Accept the recorded member or the candidate that it votes for [raft-31], but not a copy of a
+	 * directory that ends before the recorded log term.
 	 */
-	return request->from == record->member && last_term >= record->log_term;
+	return record->member != 0 &&
+		   (request->from == record->member || request->endorser == record->member) &&
+		   last_term >= record->log_term;
 }
 
 WitnessRecord
@@ -107,9 +109,12 @@ witness_vote_response(const WitnessRecord *record, const RaftMessage *request)
 							.from = request->to,
 							.to = request->from,
 							.term = request->term};
+	RaftMessage endorsed = *request;
 
 	if (witness_votes_for(record, request))
 		return response;
+	endorsed.endorser = record->member;
+	response.endorser = witness_votes_for(record, &endorsed) ? record->member : 0;
 	response.reject = true;
 	response.term = Max(record->term, request->term - (is_vote ? 0 : 1));
 	return response;

@@ -66,6 +66,7 @@ RUSD_FAULT(page_verified_once, "only the pager verifies a page, when it is first
 RUSD_FAULT(page_verified_in_place, "a reader verifies a page, but then reads it through the file mapping")
 RUSD_FAULT(bad_page_skipped, "the applier turns a corrupt page into the result of the entry, and continues")
 RUSD_FAULT(witness_ahead_of_disk, "a leader that holds the witness does not wait for its own disk")
+RUSD_FAULT(witness_endorser_assumed, "a candidate claims the vote of the member in the witness's record without having it")
 RUSD_FAULT(witness_kept, "a leader still holds the witness in its next term")
 RUSD_FAULT(witness_each_leader_creates, "every leader creates a missing record while the witness is a learner")
 RUSD_FAULT(witness_creator_repeats, "the leader that added the witness creates the record again if it is missing")

@@ -127,6 +127,11 @@ typedef struct RaftMessage
 		uint64_t refused_at;
 		/* HEARTBEAT: the leader's, which the caller fills in.  0: nothing commits, or an older version. */
 		uint64_t applied_index;
+		/*
+		 * [raft-31] Request to the witness: a member that has granted the same request, or 0.  Denial
+		 * by the witness: the member whose grant would reverse it, or 0.
+		 */
+		uint64_t endorser;
 	};
 	RaftHealth health;
 	RaftRun runs[RAFT_MESSAGE_RUNS];
@@ -401,6 +406,8 @@ typedef struct RaftProgress
 	bool has_lost_log;
 	uint64_t lost_index; /* the vote floor for the entries that the member has lost; 0: none */
 	uint64_t floor_id;   /* the member's incarnation while it reports a vote floor, else 0 */
+	/* If its latest vote request showed an older log: the term of the last entry here at the time. */
+	uint64_t behind_term;
 } RaftProgress;
 
 /*
@@ -415,7 +422,8 @@ typedef struct RaftWitness
 	/* The newest term in which this member has asked for the vote.  The record may name this term. */
 	uint64_t asked_term;
 	uint64_t
-		denied_term; /* this member's term when the witness last denied it a vote or pre-vote */
+		denied_term;   /* this member's term when the witness last denied it a vote or pre-vote */
+	uint64_t endorser; /* named by that denial */
 	uint32_t asked_ticks; /* ticks since the last question */
 	/* The fields from here on are used by a leader. */
 	/* The witness has voted for this leader in this term: see raft_holds_witness(). */

@@ -282,6 +282,21 @@ check_not_merged(const Member *member, uint64_t index, const Committed *entry)
 	}
 }
 
+/* Successive leaders may each propose an id, and only the first one counts. */
+static bool
+changes_identity(const Member *member, const Committed *entry)
+{
+	EntryHistory body;
+
+	memcpy(&body, entry->payload + sizeof(EntryHeader), sizeof(body));
+	/* The entries that stand for a restore have no kind: they give an origin, but no id. */
+	if (body.action != HISTORY_START || entry->identified_at == 0 ||
+		member->history->check.entries[entry->identified_at - 1].kind != ENTRY_HISTORY)
+		return true;
+	sim_tell(member->world, member, SIM_ID_REPEATED, entry->identified_at, 0);
+	return false;
+}
+
 void
 history_commit(Member *member, const LogRecord *record)
 {
@@ -317,7 +332,7 @@ history_commit(Member *member, const LogRecord *record)
 	if (index <= history->check.count)
 		return;
 	entry.identified_at = index > 1 ? history->check.entries[index - 2].identified_at : 0;
-	if (entry.kind == ENTRY_HISTORY)
+	if (entry.kind == ENTRY_HISTORY && changes_identity(member, &entry))
 		entry.identified_at = index;
 	check_not_merged(member, index, &entry);
 	model_apply(history, push_entry(&history->check, &entry), index, entry.payload, entry.length);
@@ -350,5 +365,11 @@ history_install(Member *member, const LogBegin *begin)
 					  member->history->number);
 	else if (!history_agrees(member->history, to, shared))
 		sim_tell(world, member, SIM_FORK_REPLACED, member->history->number, to->number);
+	else if (to != member->history && member->log.committed_index > begin->index)
+	{
+		/* A repair keeps the Raft log, whose later entries decide the history. */
+		sim_tell(world, member, SIM_FORK_KEPT, member->history->number, to->number);
+		return;
+	}
 	member->history = to;
 }

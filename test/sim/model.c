@@ -35,7 +35,7 @@ model_reset(Model *model, uint32_t voters)
 	model->compacted = -1;
 	model->acknowledged = 1;
 	model->configuration_index = 0;
-	model->first_size = 0;
+	model->first_size = model->declared_size = 0;
 	memset(model->leases, 0, sizeof(model->leases));
 	reset_members(model, voters);
 }
@@ -291,6 +291,8 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 		model->members[number] = MODEL_VOTER;
 		if (change.action == MEMBER_DECLARE_FIRST)
 			model->first_size = count_declared(&change, body);
+		if (change.action == MEMBER_DECLARE_FIRST || change.action == MEMBER_DECLARE)
+			model->declared_size = count_declared(&change, body);
 		return;
 	}
 	if (change.judged_at != model->configuration_index || !judge_change(history, &change, &becomes))
@@ -300,6 +302,8 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	}
 	model->configuration_index = index;
 	model->members[number] = becomes;
+	if (change.action == MEMBER_DECLARE)
+		model->declared_size = count_declared(&change, body);
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);

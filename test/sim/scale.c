@@ -290,6 +290,19 @@ is_survivor(const Member *member)
 	return raft_configuration_find(&used, member->id) < used.member_count;
 }
 
+/* A declaration is a write like any other, so the forced member may never have received it. */
+static void
+redeclare_if_lost(World *world)
+{
+	SimHosts *all = world->hosts;
+
+	if (all->wanted != 0 || world->history->model.declared_size == all->size)
+		return;
+	all->resizes++;
+	all->wanted = all->size;
+	sim_tell(world, NULL, SIM_LIST_LOST, all->wanted, 0);
+}
+
 /* Forces a new cluster on the member that knows most.  Without one, all begin anew. */
 static void
 recover(World *world)
@@ -317,6 +330,7 @@ recover(World *world)
 		best->settled_put = best->settled_read = false;
 		member_start(best);
 		world->history = best->history;
+		redeclare_if_lost(world);
 	}
 	world->admin.acted_at = world->now;
 }

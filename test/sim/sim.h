@@ -252,6 +252,7 @@ typedef struct Model
 	int64_t acknowledged; /* the highest revision that any answer has told */
 	uint64_t configuration_index;
 	uint32_t first_size;              /* the declared size of a new cluster, until it is reached */
+	uint32_t declared_size;           /* of the list in force */
 	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
 	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */
@@ -854,6 +855,7 @@ extern void auto_tick(World *world);
 extern void auto_move_probe(World *world, uint32_t number);
 /* Another member has told this one that it was removed. */
 extern void auto_refuse_removed(Member *member);
+extern void auto_note_message(Member *member, const RaftMessage *message);
 /* Fills in the entries with which the member begins, and returns their number. */
 extern uint32_t auto_founding(const Member *member, Founding *founding);
 /* A step of the member's reconciler.  Returns true if it has filled in a membership change. */

@@ -60,6 +60,20 @@ def test_drawn_options(simulate, seeds):
     simulate(seeds, *options)
 
 
+@pytest.mark.slow
+@pytest.mark.plain
+@pytest.mark.parametrize("mode, seed, event", [
+    ("disasters", 5015386, "commits a second history id"),
+    ("repairs", 6010848, "precedes the fork"),
+    ("auto", 5002604, "is still empty, and follows history"),
+    ("auto", 5003701, "forcing has lost the list"),
+])
+def test_rare_events(build, mode, seed, event):
+    """The checkers accept these correct runs.  If a seed loses its event, find another one with --counts."""
+    trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", str(seed), "--trace"], text=True)
+    assert event in trace
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

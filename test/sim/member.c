@@ -105,6 +105,9 @@ member_init(World *world, uint32_t number)
 	MemberLog log = member->log;
 	Shm *shm = member->shm;
 
+	/* Unused bytes of pages reach the disk, where they decide whether zeroing a block corrupts it. */
+	if (shm != NULL)
+		Check(shm_frames_empty(shm, 0, (uint64_t) FRAMES * PAGE_BYTES));
 	*member = (Member){.clock = {.monotonic_ns = clock_now, .wall_ns = clock_now},
 					   .world = world,
 					   .number = number,
@@ -722,8 +725,10 @@ run_applier(Member *member)
 static Status
 run_checkpointer(Member *member)
 {
-	Status status = member->scrubber == NULL ? RUSD_OK : scrubber_step(member->scrubber);
+	Status status;
 
+	checkpointer_check_file(member->checkpointer);
+	status = member->scrubber == NULL ? RUSD_OK : scrubber_step(member->scrubber);
 	if (status == RUSD_OK)
 		status = checkpointer_step(member->checkpointer);
 	world_wake(member, PROC_CHECKPOINTER,

@@ -345,6 +345,17 @@ inode_of(SimDisk *disk, int file)
 	return &disk->inodes[disk->handles[file]];
 }
 
+static int
+sim_is_named(FileOps *self, int file, const char *name)
+{
+	SimDisk *disk = (SimDisk *) self;
+	const SimName *found = find_name(&disk->live, name);
+
+	if (disk->is_cut)
+		return -EIO;
+	return found == NULL ? -ENOENT : inode_of(disk, file) == &disk->inodes[found->inode];
+}
+
 static ssize_t
 sim_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset)
 {
@@ -623,6 +634,7 @@ install(SimDisk *disk)
 		.unmap = sim_unmap,
 		.sync = sim_sync,
 		.size = sim_size,
+		.is_named = sim_is_named,
 		.truncate = sim_truncate,
 		.rename = sim_rename,
 		.exchange = sim_exchange,

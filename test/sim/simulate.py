@@ -74,6 +74,12 @@ def test_rare_events(build, mode, seed, event):
     assert event in trace
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run")])
+def test_repair_regressions(simulate, seed):
+    simulate([seed], "--repairs")
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

@@ -276,7 +276,8 @@ check_read(Client *client, Member *member, const ClientOp *op, const Snapshot *s
 			 !check_value(client, member, snapshot, op->key,
 						  oldest + (int64_t) world->ops_begun % (revision - oldest + 1)))
 		return;
-	if (!local && revision < op->seen && op->seen_in == member->history)
+	if (!local && revision < op->seen && op->seen_in == member->history &&
+		!history_excuses_read(member, snapshot->root.applied_index))
 		sim_violation(world, member, "no linearizable read is stale",
 					  "client %u reads at revision %" PRId64 ", but %" PRId64
 					  " was told before it began",

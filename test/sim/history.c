@@ -248,6 +248,22 @@ history_is_intact(const World *world)
 	return world->safe_index == UINT64_MAX;
 }
 
+/*
+ * Members that have forgotten a term can confirm the leader of an earlier one.  Its reads then belong
+ * to a fork that shows only with its next commit.
+ */
+bool
+history_excuses_read(const Member *member, uint64_t index)
+{
+	const LogCheck *check = &member->history->check;
+
+	if (index < member->world->safe_index ||
+		member->control.term >= sim_term_counter(check->entries[check->count - 1].term))
+		return false;
+	sim_tell(member->world, member, SIM_FORK_READ, index, 0);
+	return true;
+}
+
 /* The history in which `chain` follows the member's entries before `index`; it may be a new one. */
 static History *
 find_or_fork(Member *member, uint64_t index, uint64_t chain)

@@ -316,6 +316,7 @@ extern void history_commit(Member *member, const LogRecord *record);
 extern void history_install(Member *member, const LogBegin *begin);
 /* Has no member forgotten a promise?  Until then all guarantees of Raft hold within each history. */
 extern bool history_is_intact(const World *world);
+extern bool history_excuses_read(const Member *member, uint64_t index);
 /* The request was refused, so it must never be executed. */
 extern void history_refuse(History *history, const RequestId *id);
 /* The index of the committed entry with that request, or 0. */

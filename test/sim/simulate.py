@@ -64,12 +64,13 @@ def test_drawn_options(simulate, seeds):
 @pytest.mark.plain
 @pytest.mark.parametrize("mode, seed, event", [
     ("disasters", 5015386, "commits a second history id"),
+    ("disasters", 6004945, "has forgotten a later term"),
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),
 ])
 def test_rare_events(build, mode, seed, event):
-    """The checkers accept these correct runs.  If a seed loses its event, find another one with --counts."""
+    """The checkers accept these runs, which the fault model allows.  If a seed loses its event, find another one with --counts."""
     trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", str(seed), "--trace"], text=True)
     assert event in trace
 

@@ -249,16 +249,17 @@ history_is_intact(const World *world)
 }
 
 /*
- * Members that have forgotten a term can confirm the leader of an earlier one.  Its reads then belong
- * to a fork that shows only with its next commit.
+ * Members that have forgotten a term can confirm the leader of an earlier one, or elect a second
+ * leader in it.  Their reads then belong to a fork that shows only with the first differing commit.
  */
 bool
 history_excuses_read(const Member *member, uint64_t index)
 {
 	const LogCheck *check = &member->history->check;
+	uint64_t newest = check->entries[check->count - 1].term;
 
-	if (index < member->world->safe_index ||
-		member->control.term >= sim_term_counter(check->entries[check->count - 1].term))
+	if (index < member->world->safe_index || member->control.term > sim_term_counter(newest) ||
+		(member->control.last_term == newest && term_is_tagged(newest)))
 		return false;
 	sim_tell(member->world, member, SIM_FORK_READ, index, 0);
 	return true;

@@ -118,7 +118,7 @@ SIM_EVENT(FORGETS, true, "takes part again, and may have forgotten what follows 
 SIM_EVENT(FORKED, true, "commits another entry {a} than was committed before: history {b} begins")
 SIM_EVENT(FORK_REPLACED, false, "loses history {a} to a Raft snapshot of history {b}")
 SIM_EVENT(FORK_KEPT, false, "stays in history {a}: the store of history {b} precedes the fork")
-SIM_EVENT(FORK_READ, false, "reads at entry {a}, because its quorum has forgotten a later term")
+SIM_EVENT(FORK_READ, false, "reads at entry {a}, because its quorum has forgotten a leader")
 SIM_EVENT(ID_REPEATED, false, "commits a second history id: that of entry {a} stays")
 SIM_EVENT(UNPROTECTED, false, "meets another history in {ma} before either has an id: the run ends")
 SIM_EVENT(EXITED_DIVERGED, true, "stops because its history has diverged")

@@ -64,7 +64,8 @@ def test_drawn_options(simulate, seeds):
 @pytest.mark.plain
 @pytest.mark.parametrize("mode, seed, event", [
     ("disasters", 5015386, "commits a second history id"),
-    ("disasters", 6004945, "has forgotten a later term"),
+    ("disasters", 6004945, "has forgotten a leader"),
+    ("disasters", 7002600, "has forgotten a leader"),
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),

@@ -319,23 +319,6 @@ take_request(World *world, Host *host)
 	scale_note_step(world, host);
 }
 
-/*
- * An invitation can outlive its cluster.  A joining member stores only its own id and the cluster id,
- * which the next bootstrap derives again.  While it is empty, any leader that has added it may fill it.
- */
-void
-auto_note_message(Member *member, const RaftMessage *message)
-{
-	History *history = member->world->members[message->from - SIM_FIRST_ID].history;
-
-	if ((message->kind != MESSAGE_APPEND && message->kind != MESSAGE_SNAPSHOT) ||
-		history == member->history || member->log.last_index != 0 ||
-		history->model.members[member->number] == MODEL_NO_MEMBER)
-		return;
-	sim_tell(member->world, member, SIM_JOINS_OTHER, history->number, 0);
-	member->history = history;
-}
-
 static void
 step_candidate(World *world, Host *host)
 {

@@ -14,6 +14,7 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/repairs.h"
 #include "sim.h"
 
 #define REQUEST_PLACES 16384
@@ -263,6 +264,25 @@ history_excuses_read(const Member *member, uint64_t index)
 		return false;
 	sim_tell(member->world, member, SIM_FORK_READ, index, 0);
 	return true;
+}
+
+/*
+ * An empty member knows only its own id and the cluster id, which a bootstrap or restore derives again.
+ * Any leader that has it as a member may fill it: its invitation may have outlived the inviting
+ * cluster, or it may have lost all restored files.
+ */
+void
+history_note_message(Member *member, const RaftMessage *message)
+{
+	History *history = member->world->members[message->from - SIM_FIRST_ID].history;
+
+	if ((message->kind != MESSAGE_APPEND && message->kind != MESSAGE_SNAPSHOT) ||
+		history == member->history || member->log.last_index != 0 ||
+		shm_store_is_missing(member->shm) ||
+		history->model.members[member->number] == MODEL_NO_MEMBER)
+		return;
+	sim_tell(member->world, member, SIM_JOINS_OTHER, history->number, 0);
+	member->history = history;
 }
 
 /* The history in which `chain` follows the member's entries before `index`; it may be a new one. */

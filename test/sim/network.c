@@ -296,8 +296,8 @@ network_arrive(World *world, uint32_t to, uint32_t place)
 		free(parcel);
 		return;
 	}
-	if (world->options.is_auto && parcel->message.kind == PEER_RAFT)
-		auto_note_message(member, &parcel->message.raft);
+	if (world->options.disasters && parcel->message.kind == PEER_RAFT)
+		history_note_message(member, &parcel->message.raft);
 	put_last(&member->inbox, parcel);
 	if (parcel->message.kind == PEER_RAFT &&
 		peer_message_can_wait(member->shm, parcel->message.raft.kind, parcel->message.raft.term,

@@ -316,6 +316,7 @@ extern void history_commit(Member *member, const LogRecord *record);
 extern void history_install(Member *member, const LogBegin *begin);
 /* Has no member forgotten a promise?  Until then all guarantees of Raft hold within each history. */
 extern bool history_is_intact(const World *world);
+extern void history_note_message(Member *member, const RaftMessage *message);
 extern bool history_excuses_read(const Member *member, uint64_t index);
 /* The request was refused, so it must never be executed. */
 extern void history_refuse(History *history, const RequestId *id);
@@ -856,7 +857,6 @@ extern void auto_tick(World *world);
 extern void auto_move_probe(World *world, uint32_t number);
 /* Another member has told this one that it was removed. */
 extern void auto_refuse_removed(Member *member);
-extern void auto_note_message(Member *member, const RaftMessage *message);
 /* Fills in the entries with which the member begins, and returns their number. */
 extern uint32_t auto_founding(const Member *member, Founding *founding);
 /* A step of the member's reconciler.  Returns true if it has filled in a membership change. */

@@ -66,6 +66,7 @@ def test_drawn_options(simulate, seeds):
     ("disasters", 5015386, "commits a second history id"),
     ("disasters", 6004945, "has forgotten a leader"),
     ("disasters", 7002600, "has forgotten a leader"),
+    ("disasters", 7010316, "is still empty, and follows history"),
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),

@@ -67,13 +67,14 @@ def test_drawn_options(simulate, seeds):
     ("disasters", 6004945, "has forgotten a leader"),
     ("disasters", 7002600, "has forgotten a leader"),
     ("disasters", 7010316, "is still empty, and follows history"),
+    ("disasters", 7016603, "its snapshot does not continue the Raft log"),
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),
 ])
 def test_rare_events(build, mode, seed, event):
-    """The checkers accept these runs, which the fault model allows.  If a seed loses its event, find another one with --counts."""
-    trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", str(seed), "--trace"], text=True)
+    """About one seed in 10,000 reaches each of these.  If a seed loses its event, find another one with --counts."""
+    trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", str(seed), "--trace"], stderr=subprocess.STDOUT, text=True)
     assert event in trace
 
 

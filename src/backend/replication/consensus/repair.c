@@ -162,6 +162,22 @@ wait_for_snapshot(Consensus *c)
 	}
 }
 
+/*
+ * A member without a store cannot compare history IDs, so its source may be left over from before a
+ * restore.  The Raft log might never reach that snapshot's index, but the terms show it at once.
+ */
+static bool
+snapshot_may_follow_commit(const Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	uint64_t term = term_untagged(c->repair.term);
+
+	if (term == term_untagged(raft->commit_term))
+		return c->repair.term == raft->commit_term || !term_is_tagged(raft->commit_term);
+	return term > term_untagged(raft->commit_term) &&
+		   (term <= raft->hard_state.term || !has_leader(c));
+}
+
 /* Recovery requires the WAL to reach the checkpoint, so the entry must be flushed. */
 static void
 wait_for_log(Consensus *c)
@@ -170,7 +186,11 @@ wait_for_log(Consensus *c)
 	uint64_t term;
 
 	if (c->raft.commit_index < repair->index)
+	{
+		if (!snapshot_may_follow_commit(c))
+			fail_attempt(c, "its snapshot does not continue the Raft log");
 		return;
+	}
 	if (repair->position == 0)
 		repair->position = c->append.wal.position;
 	if (c->raft.flushed < repair->position)

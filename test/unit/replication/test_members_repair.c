@@ -152,6 +152,33 @@ only_a_committed_and_flushed_index_is_installed(void **state)
 	end_net(net);
 }
 
+/* The Raft log of a restored cluster may never reach the index of an old member's snapshot. */
+static void
+a_snapshot_of_another_history_is_abandoned(void **state)
+{
+	(void) state;
+	for (uint64_t i = 0; i < 3; i++)
+	{
+		Net *net = begin_at_level(LEVEL_REPAIR);
+		Node *node = follower(net);
+		Backend writer = begin_backend(leader(net));
+		uint64_t term;
+
+		(void) propose(&writer, 10);
+		ticks(net, 2);
+		/* An earlier term, the same one with another tag, and a later one. */
+		term = term_tagged(control(node).term - 1 + i, (uint32_t) control(node).last_term ^ 1);
+		corrupt(node);
+		assert_int_equal(pause_applier(node), leader(net)->id);
+		node->repair =
+			(RepairReport){atomic_load(&node->shm->requests->repair_attempt), RUSD_OK, 1000, term};
+		settle(net);
+		assert_int_equal(pause_applier(node), 1 + 2 + 3 - node->id - leader(net)->id);
+		assert_int_equal(last_order(node).count, 0);
+		end_net(net);
+	}
+}
+
 /* [consensus-11] The applier never sees an entry that comes with the snapshot. */
 static void
 a_skipped_proposal_gets_a_reply(void **state)
@@ -254,6 +281,7 @@ main(void)
 		cmocka_unit_test(rounds_back_off_up_to_ten_minutes),
 		cmocka_unit_test(a_full_disk_ends_the_round),
 		cmocka_unit_test(only_a_committed_and_flushed_index_is_installed),
+		cmocka_unit_test(a_snapshot_of_another_history_is_abandoned),
 		cmocka_unit_test(a_skipped_proposal_gets_a_reply),
 		cmocka_unit_test(a_snapshot_of_the_leader_takes_precedence),
 		cmocka_unit_test(nothing_is_repaired_below_the_feature_level),

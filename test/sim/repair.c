@@ -246,8 +246,9 @@ repair_has_source(const Member *member)
 			return true;
 		if (source->state != MEMBER_UP || shm_data_is_corrupt(source->shm))
 			continue;
-		/* Corrupt members may be unable to bring it up to date. */
-		if (source->seen_applied < member->seen_applied &&
+		/* Corrupt members may be unable to bring it up to date, or to admit it after it lost its data. */
+		if (source->seen_applied <
+				(source->volume.is_behind ? member->log.committed_index : member->seen_applied) &&
 			world->now > world->heal_at + CATCH_UP_NS)
 			continue;
 		/* A member that needs a snapshot cannot get it from a corrupt leader. */

@@ -68,6 +68,7 @@ def test_drawn_options(simulate, seeds):
     ("disasters", 7002600, "has forgotten a leader"),
     ("disasters", 7010316, "is still empty, and follows history"),
     ("disasters", 7016603, "its snapshot does not continue the Raft log"),
+    ("disasters", 7019200, "reports corruption: the operator stops it"),
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),

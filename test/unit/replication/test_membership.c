@@ -288,6 +288,26 @@ run_round(Candidate *candidate, const ProbeReport *report, uint64_t now_ns)
 		now_ns);
 }
 
+/* [membership-2] A member that has restarted between two probes may have had data meanwhile. */
+static void
+a_bootstrap_needs_two_equal_rounds(void **state)
+{
+	static DeclaredList list;
+	static Candidate seed = {.list = &list, .report = {.member_id = 5, .name = "a"}};
+	ProbeReport empty = {.member_id = 6, .name = "b"};
+	const Sighting seen = {.outcome = PROBE_ANSWERED, .report = &empty};
+	const uint64_t minute = UINT64_C(60000000000);
+	char error[DECLARED_ERROR_BYTES];
+
+	(void) state;
+	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
+	candidate_begin(&seed, 0);
+	assert_int_equal(sight(&seed, seen, minute), START_WAIT);
+	empty.member_id++;
+	assert_int_equal(sight(&seed, seen, 2 * minute), START_WAIT);
+	assert_int_equal(sight(&seed, seen, 3 * minute), START_BOOTSTRAP);
+}
+
 /* [membership-13] */
 static void
 only_its_source_ends_a_sign(void **state)
@@ -494,6 +514,7 @@ main(void)
 		cmocka_unit_test(a_disk_without_a_size_is_not_full),
 		cmocka_unit_test(data_of_another_history_are_kept),
 		cmocka_unit_test(probes_of_older_versions_are_read),
+		cmocka_unit_test(a_bootstrap_needs_two_equal_rounds),
 		cmocka_unit_test(only_its_source_ends_a_sign),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),
 		cmocka_unit_test(only_a_member_without_a_cluster_awaits_bootstrap),

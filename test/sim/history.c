@@ -14,6 +14,7 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/repairs.h"
 #include "sim.h"
 
 #define REQUEST_PLACES 16384
@@ -248,6 +249,42 @@ history_is_intact(const World *world)
 	return world->safe_index == UINT64_MAX;
 }
 
+/*
+ * Members that have forgotten a term can confirm the leader of an earlier one, or elect a second
+ * leader in it.  Their reads then belong to a fork that shows only with the first differing commit.
+ */
+bool
+history_excuses_read(const Member *member, uint64_t index)
+{
+	const LogCheck *check = &member->history->check;
+	uint64_t newest = check->entries[check->count - 1].term;
+
+	if (index < member->world->safe_index || member->control.term > sim_term_counter(newest) ||
+		(member->control.last_term == newest && term_is_tagged(newest)))
+		return false;
+	sim_tell(member->world, member, SIM_FORK_READ, index, 0);
+	return true;
+}
+
+/*
+ * An empty member knows only its own id and the cluster id, which a bootstrap or restore derives again.
+ * Any leader that has it as a member may fill it: its invitation may have outlived the inviting
+ * cluster, or it may have lost all restored files.
+ */
+void
+history_note_message(Member *member, const RaftMessage *message)
+{
+	History *history = member->world->members[message->from - SIM_FIRST_ID].history;
+
+	if ((message->kind != MESSAGE_APPEND && message->kind != MESSAGE_SNAPSHOT) ||
+		history == member->history || member->log.last_index != 0 ||
+		shm_store_is_missing(member->shm) ||
+		history->model.members[member->number] == MODEL_NO_MEMBER)
+		return;
+	sim_tell(member->world, member, SIM_JOINS_OTHER, history->number, 0);
+	member->history = history;
+}
+
 /* The history in which `chain` follows the member's entries before `index`; it may be a new one. */
 static History *
 find_or_fork(Member *member, uint64_t index, uint64_t chain)
@@ -280,6 +317,21 @@ check_not_merged(const Member *member, uint64_t index, const Committed *entry)
 						  "entry %" PRIu64 " of history %u is committed in history %u", index, i,
 						  member->history->number);
 	}
+}
+
+/* Successive leaders may each propose an id, and only the first one counts. */
+static bool
+changes_identity(const Member *member, const Committed *entry)
+{
+	EntryHistory body;
+
+	memcpy(&body, entry->payload + sizeof(EntryHeader), sizeof(body));
+	/* The entries that stand for a restore have no kind: they give an origin, but no id. */
+	if (body.action != HISTORY_START || entry->identified_at == 0 ||
+		member->history->check.entries[entry->identified_at - 1].kind != ENTRY_HISTORY)
+		return true;
+	sim_tell(member->world, member, SIM_ID_REPEATED, entry->identified_at, 0);
+	return false;
 }
 
 void
@@ -317,7 +369,7 @@ history_commit(Member *member, const LogRecord *record)
 	if (index <= history->check.count)
 		return;
 	entry.identified_at = index > 1 ? history->check.entries[index - 2].identified_at : 0;
-	if (entry.kind == ENTRY_HISTORY)
+	if (entry.kind == ENTRY_HISTORY && changes_identity(member, &entry))
 		entry.identified_at = index;
 	check_not_merged(member, index, &entry);
 	model_apply(history, push_entry(&history->check, &entry), index, entry.payload, entry.length);
@@ -350,5 +402,11 @@ history_install(Member *member, const LogBegin *begin)
 					  member->history->number);
 	else if (!history_agrees(member->history, to, shared))
 		sim_tell(world, member, SIM_FORK_REPLACED, member->history->number, to->number);
+	else if (to != member->history && member->log.committed_index > begin->index)
+	{
+		/* A repair keeps the Raft log, whose later entries decide the history. */
+		sim_tell(world, member, SIM_FORK_KEPT, member->history->number, to->number);
+		return;
+	}
 	member->history = to;
 }

@@ -252,6 +252,7 @@ typedef struct Model
 	int64_t acknowledged; /* the highest revision that any answer has told */
 	uint64_t configuration_index;
 	uint32_t first_size;              /* the declared size of a new cluster, until it is reached */
+	uint32_t declared_size;           /* of the list in force */
 	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
 	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */
@@ -315,6 +316,8 @@ extern void history_commit(Member *member, const LogRecord *record);
 extern void history_install(Member *member, const LogBegin *begin);
 /* Has no member forgotten a promise?  Until then all guarantees of Raft hold within each history. */
 extern bool history_is_intact(const World *world);
+extern void history_note_message(Member *member, const RaftMessage *message);
+extern bool history_excuses_read(const Member *member, uint64_t index);
 /* The request was refused, so it must never be executed. */
 extern void history_refuse(History *history, const RequestId *id);
 /* The index of the committed entry with that request, or 0. */

@@ -65,6 +65,31 @@ def test_archive(build, run_tap, seeds):
     run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))
 
 
+@pytest.mark.slow
+@pytest.mark.plain
+@pytest.mark.parametrize("mode, seed, event", [
+    ("disasters", 5015386, "commits a second history id"),
+    ("disasters", 6004945, "has forgotten a leader"),
+    ("disasters", 7002600, "has forgotten a leader"),
+    ("disasters", 7010316, "is still empty, and follows history"),
+    ("disasters", 7016603, "its snapshot does not continue the Raft log"),
+    ("disasters", 7019200, "reports corruption: the operator stops it"),
+    ("repairs", 6010848, "precedes the fork"),
+    ("auto", 5002604, "is still empty, and follows history"),
+    ("auto", 5003701, "forcing has lost the list"),
+])
+def test_rare_events(build, mode, seed, event):
+    """About one seed in 10,000 reaches each of these.  If a seed loses its event, find another one with --counts."""
+    trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", str(seed), "--trace"], stderr=subprocess.STDOUT, text=True)
+    assert event in trace
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run")])
+def test_repair_regressions(simulate, seed):
+    simulate([seed], "--repairs")
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

@@ -169,6 +169,10 @@ revert_volumes(Site *site)
 	History *history = &world.histories[site->cluster.history.id];
 	bool returns = copied_cluster.history.id == site->cluster.history.id;
 
+	/* A member without an archived part cannot tell a rollback from joining (doc/fault-model.md). */
+	for (uint32_t i = 0; i < site->cluster.size && !returns; i++)
+		if (!site->members[i].volume.has_sent_part)
+			return;
 	each_member(site, member_crash);
 	for (uint32_t i = 0; i < site->cluster.size; i++)
 	{
@@ -331,7 +335,7 @@ end_with_survivor(Site *site)
 				  site - world.sites, restored.history_id, restored.message);
 }
 
-/* With all volumes lost, a restore works at once, or after choosing the directory that it names. */
+/* With all volumes lost, a restore works at once, or with the choice or target that it names. */
 static void
 end_without_data(const char *token)
 {
@@ -349,6 +353,9 @@ end_without_data(const char *token)
 		choose(directory);
 		restored = restore_now(token, 0, PURPOSE_UNATTENDED);
 	}
+	if (restored.status != RUSD_OK &&
+		(advice = strstr(restored.message, "--restore-to-revision ")) != NULL)
+		restored = restore_now(token, strtoll(strchr(advice, ' '), NULL, 10), PURPOSE_UNATTENDED);
 	if (restored.status != RUSD_OK)
 		violation("every wait ends", "%s", restored.message);
 }

@@ -269,6 +269,7 @@ collect_jobs(Member *member)
 		lanes_finish(&member->archiver, lane, task->result, &task->view);
 		for (uint32_t i = 0; i < task->job.file_count && task->result == SEND_DONE; i++)
 		{
+			member->volume.has_sent_part |= task->job.kind == SEND_PARTS;
 			member->volume.claimed = task->job.history_id;
 			dequeue(member, i == 0 ? task->job.name : archived_name(&task->job.files[i], name));
 		}
@@ -451,6 +452,7 @@ site_force(Site *site, const Member *survivor)
 					   (LogPosition){term_untagged(cluster.term), site->cluster.last_index});
 	begin_term(site);
 	volume.last_index = site->cluster.last_index;
+	volume.has_sent_part = false;
 	volume.staging = objects_copy(&volume.staging);
 	site->members[0].volume = volume;
 }

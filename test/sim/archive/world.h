@@ -119,6 +119,7 @@ typedef struct Volume
 	uint64_t next_index;
 	uint64_t backup_ns;
 	uint64_t claimed;
+	bool has_sent_part;
 	Lineage lineage;
 } Volume;
 

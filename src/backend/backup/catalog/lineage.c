@@ -86,7 +86,8 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 			(other->id != history->id && (history->is_chosen || parent != NULL)))
 			continue;
 		if (parent == NULL || parent->id != history->id ||
-			(has_outrun(catalog, other, parent) && other->has_backup))
+			(is_same_cluster(other, parent) && has_outrun(catalog, other, parent) &&
+			 other->has_backup))
 			parent = other;
 	}
 	return parent;
@@ -247,11 +248,18 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 {
 	for (uint32_t i = catalog->history_count; i > 0; i--)
 		inherit_record(catalog, own, &catalog->histories[i - 1], lineage);
-	for (uint32_t n = 0; n < lineage->count; n++)
-		if ((lineage->entries[n].history_id != 0 || lineage->count == 1) &&
-			!catalog_put_record(catalog, own, lineage->entries[n]))
+	for (const Replaced *entry = lineage->entries; entry < lineage->entries + lineage->count;
+		 entry++)
+	{
+		/* With its former token, a history returns to a directory that it has replaced. */
+		bool applies = entry->history_id != 0 &&
+					   (entry->history_id != own->id || entry->sequence < own->sequence);
+
+		if (applies && !catalog_put_record(catalog, own, *entry))
 			return false;
-	return true;
+	}
+	return lineage->count == 0 || next_entry(catalog, own, NULL, &(uint32_t){0}) != NULL ||
+		   catalog_put_record(catalog, own, (Replaced){.history_id = 0});
 }
 
 bool

@@ -60,6 +60,10 @@ install(Site *site, const Restored *restored, uint64_t read_ns)
 {
 	if (site->target != 0)
 		give_up_all_but(0, restored->state);
+	/* The restore of a chosen history replaces it, even if its parent has stood in. */
+	for (uint32_t i = 0; i < restored->lineage.count; i++)
+		if (restored->lineage.entries[i].history_id != restored->history_id)
+			world.histories[restored->lineage.entries[i].history_id].lost_choice = true;
 	site_found(site, percent(70) ? 1 : SITE_MEMBERS, restored);
 	world.histories[world.history_count].restored_ns = read_ns;
 }

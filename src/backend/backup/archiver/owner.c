@@ -50,11 +50,12 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 	gone.end = (LogPosition){term_untagged(position.applied.term), place->sent_index};
 	if (own != NULL || place->was_claimed)
 		successor = lineage_replacer(catalog, own != NULL ? own : &gone, BY_OWN_TOKEN | BY_EMPTY);
-	/* The directory that stands in for a chosen one may have grown since. */
-	own = successor != NULL ? lineage_stand_in(catalog, own) : NULL;
-	if (own != NULL && own->id == place->history_id &&
-		lineage_replacer(catalog, own, BY_OWN_TOKEN | BY_EMPTY) == NULL)
-		successor = NULL;
+	/* An earlier directory of this history may have grown since a choice. */
+	for (CatalogHistory *earlier = catalog->histories;
+		 own != NULL && successor != NULL && earlier < own; earlier++)
+		if (earlier->id == own->id && earlier->token == own->token &&
+			lineage_replacer(catalog, earlier, BY_OWN_TOKEN | BY_EMPTY) == NULL)
+			successor = NULL;
 	if (catalog->is_incomplete)
 		return destination_result(place, false);
 	if (successor == NULL && catalog->has_unknown_end)

@@ -497,32 +497,23 @@ adopt_pending_target(Archive *archive, CatalogHistory *history)
 	archive->warn(archive->message);
 }
 
-/* Returns RUSD_END if `parent` may stand in for a chosen directory that has no backup. */
+/* Returns RUSD_END if an earlier directory may stand in for a chosen one that has no backup. */
 static Status
-pass_chosen_directory(Archive *archive, CatalogHistory *parent, bool was_chosen_again,
-					  uint64_t *last_index)
+pass_chosen_directory(Archive *archive, bool was_chosen_again)
 {
-	const CatalogHistory *source = lineage_stand_in(archive->catalog, parent);
-
-	if (archive->listed.wal_end == 0)
+	if (archive->listed.wal_end == 0 || archive_has_target(archive))
 		return RUSD_END;
 	(void) archive_fail(archive, RUSD_OK, "",
 						NOT_LATEST "this directory has WAL parts but no backup");
-	if (was_chosen_again)
-		archive->warn(archive->message);
-	/* After a rollback, the same indexes stand for other entries. */
-	else if (source != NULL && source->was_refused &&
-			 source->end.index >= archive->listed.wal_end &&
-			 archive_doubt(archive, RUSD_NOT_FOUND) != RUSD_OK)
-		return RUSD_NOT_FOUND;
-	else
-		*last_index = archive->listed.wal_end;
+	if (!was_chosen_again && archive->purpose >= PURPOSE_UNATTENDED)
+		return advise_choice(archive, RUSD_DAMAGED);
+	archive->warn(archive->message);
 	return RUSD_END;
 }
 
-/* Walks up the ancestors.  Sets *last_index to the end of a directory for which another stands in. */
+/* Walks up the ancestors. */
 static Status
-open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *last_index)
+open_history_or_ancestor(Archive *archive, CatalogHistory *history)
 {
 	Catalog *catalog = archive->catalog;
 	const ArchivedFiles *listed = &archive->listed;
@@ -541,10 +532,9 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *la
 			return status;
 		if (was_chosen)
 			archive->listed.refusal[0] = '\0';
-		note_replaced(archive, history, listed->last_index);
 		status = RUSD_END;
 		if (listed->is_chosen && archived_newest_backup(listed) == NULL)
-			status = pass_chosen_directory(archive, parent, was_chosen, last_index);
+			status = pass_chosen_directory(archive, was_chosen);
 		else if (listed->count > 0)
 		{
 			status = try_history(archive);
@@ -554,6 +544,10 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *la
 			if (status == RUSD_END && !archive_has_target(archive))
 				archive->lineage.count = 0;
 		}
+		if (archive_has_target(archive) || listed->count == 0)
+			note_replaced(archive, history, listed->last_index);
+		else if (status == RUSD_OK)
+			note_replaced(archive, history, Max(archive->index, listed->wal_end));
 		was_chosen |= listed->is_chosen;
 		/* A given backup may belong to any history. */
 		history = parent == NULL && archive->file != NULL && history > catalog->histories
@@ -564,7 +558,7 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, uint64_t *la
 }
 
 static Status
-open_current_history(Archive *archive, uint64_t *last_index)
+open_current_history(Archive *archive)
 {
 	Catalog *catalog = archive->catalog;
 	CatalogHistory *current;
@@ -589,7 +583,7 @@ open_current_history(Archive *archive, uint64_t *last_index)
 			(void) read_history_end(archive);
 	}
 	if (status == RUSD_OK && !catalog->is_incomplete)
-		status = open_history_or_ancestor(archive, current, last_index);
+		status = open_history_or_ancestor(archive, current);
 	if (catalog->is_incomplete)
 		return archive_fail(archive, RUSD_IO, "", "directory is unreadable: %s",
 							catalog->storage->message);
@@ -659,9 +653,7 @@ warn_of_later_histories(Archive *archive)
 Status
 archive_open(Archive *archive)
 {
-	uint64_t last_index = 0;
-	Status status =
-		is_flat(archive->catalog) ? open_flat(archive) : open_current_history(archive, &last_index);
+	Status status = is_flat(archive->catalog) ? open_flat(archive) : open_current_history(archive);
 
 	if (status == RUSD_END)
 		status = report_no_backup(archive);
@@ -674,12 +666,8 @@ archive_open(Archive *archive)
 		archive->file = &archive->backup.bolt;
 	if (archive->purpose == PURPOSE_CHANGES)
 		archive->target = (RestoreTarget){.revision = 0};
-	if (archive_has_target(archive))
-		return RUSD_OK;
-	status = check_reaches_end(archive, Max(last_index, archive->listed.last_index));
-	return status == RUSD_DAMAGED && last_index > archive->listed.last_index
-			   ? advise_choice(archive, status)
-			   : status;
+	return archive_has_target(archive) ? RUSD_OK
+									   : check_reaches_end(archive, archive->listed.last_index);
 }
 
 Lineage

@@ -86,7 +86,7 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 			(other->id != history->id && (history->is_chosen || parent != NULL)))
 			continue;
 		if (parent == NULL || parent->id != history->id ||
-			(is_same_cluster(other, parent) && has_outrun(catalog, other, parent) &&
+			(is_same_cluster(other, history) && has_outrun(catalog, other, parent) &&
 			 other->has_backup))
 			parent = other;
 	}

@@ -363,6 +363,61 @@ of_two_who_ask_at_once_one_gives_way(void **state)
 	assert_false(goes_on_beside(ME - 1, 11));
 }
 
+/* Votes for A in term 4, with a flush that lasts this many whole ticks. */
+static void
+vote_slowly(World *world, uint32_t ticks)
+{
+	*world = (World){0};
+	start_three(world, (HardState){.term = 3}, 10, 3);
+	receive(world,
+			(RaftMessage){.kind = MESSAGE_VOTE, .from = A, .term = 4, .index = 10, .log_term = 3});
+	step(world, HARD_STATE_APPENDED(10, 5000));
+	for (uint32_t i = 0; i <= ticks; i++)
+		step(world, TICK);
+	step(world, FLUSHED(5000));
+}
+
+static bool
+grants_pre_vote(World *world, uint64_t from)
+{
+	RaftMessage request = {
+		.kind = MESSAGE_PRE_VOTE, .from = from, .term = 5, .index = 10, .log_term = 3};
+
+	step(world, (RaftEvent){.kind = RAFT_RECEIVE, .message = &request, .is_deserted = true});
+	return !said(world, MESSAGE_PRE_VOTE_ANSWER, from)->reject;
+}
+
+static uint32_t
+ticks_until_rival_is_granted(uint32_t flush_ticks)
+{
+	World world;
+	uint32_t ticks = 0;
+
+	vote_slowly(&world, flush_ticks);
+	for (; !grants_pre_vote(&world, B) && ticks < 20 * ELECTION; ticks++)
+		step(&world, TICK);
+	return ticks;
+}
+
+/* [raft-32] */
+static void
+a_slow_voter_gives_its_candidate_time_to_win(void **state)
+{
+	World world;
+
+	(void) state;
+	assert_int_equal(ticks_until_rival_is_granted(0), 0);
+	assert_int_equal(ticks_until_rival_is_granted(3 * ELECTION), 3 * ELECTION);
+	assert_int_equal(ticks_until_rival_is_granted(10 * ELECTION), 4 * ELECTION);
+
+	vote_slowly(&world, ELECTION / 2);
+	assert_true(grants_pre_vote(&world, A));
+	assert_false(grants_pre_vote(&world, B));
+	/* A wins and then disconnects, and the failover does not wait. */
+	receive(&world, (RaftMessage){.kind = MESSAGE_HEARTBEAT, .from = A, .term = 4});
+	assert_true(grants_pre_vote(&world, B));
+}
+
 static void
 who_hears_a_leader_gives_no_vote(void **state)
 {
@@ -906,6 +961,7 @@ main(void)
 		cmocka_unit_test(starts_that_contradict_themselves_are_refused),
 		cmocka_unit_test(a_pre_vote_changes_no_term),
 		cmocka_unit_test(of_two_who_ask_at_once_one_gives_way),
+		cmocka_unit_test(a_slow_voter_gives_its_candidate_time_to_win),
 		cmocka_unit_test(who_hears_a_leader_gives_no_vote),
 		cmocka_unit_test(a_majority_of_others_commits_without_this_disk),
 		cmocka_unit_test(a_window_opens_when_all_in_it_is_acknowledged),

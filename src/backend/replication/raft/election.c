@@ -74,7 +74,10 @@ raft_become_follower(Raft *raft, uint64_t term, uint64_t leader, RaftUpdate *upd
 	raft->elapsed = 0;
 	raft_new_timeout(raft);
 	if (term > raft->hard_state.term || leader != 0)
+	{
 		raft->term_votes = 0;
+		raft->vote_grace_ticks = 0;
+	}
 	if (term > raft->hard_state.term)
 	{
 		raft->tenure_ticks = 0;
@@ -273,6 +276,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 	if (!pre_vote)
 	{
 		raft->term_votes = 0;
+		raft->vote_grace_ticks = 0;
 		raft->tenure_ticks = 0;
 		raft->hard_state.term++;
 		raft->hard_state.vote = raft->member_id;
@@ -473,6 +477,16 @@ gives_way(const Raft *raft, const RaftMessage *message)
 }
 
 /*
+ * [raft-32] After a slow flush, the candidate that has this member's vote may still wait for other
+ * disks.  A rival that raised the term now would depose it just as it wins.
+ */
+static bool
+awaits_other_candidate(const Raft *raft, const RaftMessage *message)
+{
+	return raft->vote_grace_ticks > 0 && message->from != raft->hard_state.vote;
+}
+
+/*
  * raft.c has already handled requests with a lower term, and requests that are ignored because there
  * is a leader.
  */
@@ -489,7 +503,7 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 	if (pre_vote)
 	{
 		grant = grant && message->term > raft->hard_state.term && !raft_is_stalled(raft) &&
-				!raft_is_flushing_vote(raft);
+				!raft_is_flushing_vote(raft) && !awaits_other_candidate(raft, message);
 		if (grant && gives_way(raft, message))
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 	}

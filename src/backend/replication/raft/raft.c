@@ -14,6 +14,8 @@
  * leader reconnects sooner.
  */
 #define DESERTED_TICKS 2
+/* [raft-32] Limits what a dead candidate costs after a long disk stall, in election timeouts. */
+#define VOTE_GRACE_TIMEOUTS 4
 
 Status
 raft_init(Raft *raft, const RaftStart *start)
@@ -141,9 +143,17 @@ static void
 run_election_timer(Raft *raft)
 {
 	if (raft->leader_id != 0 || raft->hard_state.vote == 0 || !raft_is_flushing_vote(raft))
+	{
 		raft->elapsed++;
+		raft->vote_grace_ticks -= raft->vote_grace_ticks > 0;
+	}
 	else if (raft->stall_ticks > 0 && raft->timeout < raft_vote_ticks(raft, UINT32_MAX))
+	{
 		raft->timeout += raft->role == ROLE_CANDIDATE ? 2 : 1;
+		if (raft->role == ROLE_FOLLOWER &&
+			raft->vote_grace_ticks < VOTE_GRACE_TIMEOUTS * raft->options.election_ticks)
+			raft->vote_grace_ticks++;
+	}
 }
 
 /*

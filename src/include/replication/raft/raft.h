@@ -511,6 +511,7 @@ typedef struct Raft
 	/* Ticks since the leader was last heard, or since the election began. */
 	uint32_t elapsed;
 	uint32_t leaderless_ticks; /* ticks in a row at which no leader was known */
+	uint32_t vote_grace_ticks; /* ticks left in which only its candidate gets a pre-vote */
 	uint32_t deserted_ticks;   /* ticks in a row in which is_deserted was set */
 	uint32_t leader_elapsed;   /* leader: ticks since it last checked whether a quorum is heard */
 	/*

@@ -309,6 +309,9 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);
 	if (model_count_members(history, MODEL_VOTER) >= model->first_size)
 		model->first_size = 0;
+	if (becomes == MODEL_REMOVED && model_count_members(history, MODEL_VOTER) == 1 &&
+		!history->is_replaying)
+		network_note_last_voter(history->world, sim_term_counter(entry->term));
 	operator_note_change(history, number, change.action);
 	if (change.action == MEMBER_ADD && number != SIM_WITNESS && !history->is_replaying)
 		member_join(history, number);

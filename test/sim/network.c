@@ -76,6 +76,23 @@ network_add_witness(World *world, uint64_t salt)
 	world->first_entries = world->first_members + (witness->is_there ? 2 : 0);
 }
 
+/*
+ * A leader that holds the witness's vote needs no further response to remove its peer.  One member with
+ * a witness tolerates no failure (doc/witness.md), so the record returns, as after a remount.  Any other
+ * leader must refuse that removal, and gets no help.
+ */
+void
+network_note_last_voter(World *world, uint64_t term)
+{
+	SimWitness *witness = &world->witness;
+
+	if (witness->has_record || witness->lost.term != term)
+		return;
+	witness->has_record = true;
+	witness->record = witness->lost;
+	sim_tell(world, NULL, SIM_WITNESS_REMOUNTED, 0, 0);
+}
+
 /* For some seconds of every twelve, until all is well. */
 static bool
 witness_is_away(const World *world)
@@ -246,6 +263,7 @@ witness_take(World *world, SimParcel *parcel)
 	{
 		witness->lost_at = UINT64_MAX;
 		witness->has_record = FAULT(witness_forgets);
+		witness->lost = witness->record;
 		witness->record = (WitnessRecord){0};
 	}
 	if (!witness->has_record || witness_is_away(world) ||

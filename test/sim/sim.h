@@ -453,11 +453,14 @@ typedef struct SimWitness
 	SimLink link;     /* to and from all members */
 	WitnessRecord record;
 	WitnessRecord before; /* the record that this one has replaced */
+	WitnessRecord lost;   /* the record at the time of the loss */
 } SimWitness;
 
 extern void network_reset(World *world);
 /* Decides whether the cluster has a witness, and how good that is. */
 extern void network_add_witness(World *world, uint64_t salt);
+/* A removal that was appended in this election term has left one voting data member. */
+extern void network_note_last_voter(World *world, uint64_t term);
 extern void network_heal(World *world);
 /* Forgets all that is under way. */
 extern void network_clear(World *world);

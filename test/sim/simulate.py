@@ -72,6 +72,7 @@ def test_drawn_options(simulate, seeds):
     ("repairs", 6010848, "precedes the fork"),
     ("auto", 5002604, "is still empty, and follows history"),
     ("auto", 5003701, "forcing has lost the list"),
+    ("liveness", 7009329, "the witness gets its lost record back"),
 ])
 def test_rare_events(build, mode, seed, event):
     """About one seed in 10,000 reaches each of these.  If a seed loses its event, find another one with --counts."""
@@ -83,6 +84,12 @@ def test_rare_events(build, mode, seed, event):
 @pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run")])
 def test_repair_regressions(simulate, seed):
     simulate([seed], "--repairs")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [pytest.param(7005600, id="rival-candidates"), pytest.param(7011508, id="rival-after-witness")])
+def test_liveness_regressions(simulate, seed):
+    simulate([seed], "--liveness")
 
 
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))

@@ -121,7 +121,7 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 
 /* clang-format off */
 #define STEPS(X) \
-	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) \
+	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(OUTAGE) \
 	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) \
 	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 /* clang-format on */
@@ -268,6 +268,15 @@ take_step(Step step)
 	trace("---- %s s%td", names[step], site - world.sites);
 	if (step == STEP_WEATHER || step == STEP_RECOVER)
 		set_weather(step == STEP_WEATHER ? (Weather) below(WEATHER_COUNT) : BUCKET_GOOD);
+	else if (step == STEP_OUTAGE && site->cluster.id == 0)
+	{
+		/* An empty site waits for the bucket, and races the owner when that returns. */
+		set_weather(percent(70) ? BUCKET_DOWN : BUCKET_HANGS);
+		replace_site(STEP_RESTORE, site);
+		world_run(30 + below(60));
+		set_weather(BUCKET_GOOD);
+		world_run(25);
+	}
 	else if (STEP_BOOTSTRAP <= step && step <= STEP_RESTORE_FILE)
 		replace_site(step, site);
 	else if (step == STEP_CHOOSE && some.directory[0] != '\0')

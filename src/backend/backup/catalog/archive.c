@@ -584,6 +584,13 @@ open_current_history(Archive *archive)
 	}
 	if (status == RUSD_OK && !catalog->is_incomplete)
 		status = open_history_or_ancestor(archive, current);
+	if (status == RUSD_OK && current != NULL && !current->has_backup && !archive->is_older_history)
+	{
+		(void) archive_fail(archive, RUSD_OK, "",
+							NOT_LATEST "it stands in for %s, which has no backup yet",
+							current->name);
+		archive->warn(archive->message);
+	}
 	if (catalog->is_incomplete)
 		return archive_fail(archive, RUSD_IO, "", "directory is unreadable: %s",
 							catalog->storage->message);

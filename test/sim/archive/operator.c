@@ -33,7 +33,8 @@ give_up_all_but(uint64_t history_id, Writes kept)
 		world.histories[id].lost_choice |= id != history_id;
 }
 
-static void
+/* Returns false if the bucket has lost the directory since it was named. */
+static bool
 choose(const char *directory)
 {
 	Storage storage = objects_storage(&world.bucket);
@@ -42,8 +43,9 @@ choose(const char *directory)
 	trace("chooses %s", directory);
 	if (!lineage_choose(&storage, directory, &created))
 	{
-		violation("every wait ends", "%s", storage.message);
-		return;
+		if (!world.has_lost)
+			violation("every wait ends", "%s", storage.message);
+		return false;
 	}
 	give_up_all_but(created.id, world.histories[created.id].latest);
 	world.histories[created.id].is_rolled_back = false;
@@ -51,6 +53,7 @@ choose(const char *directory)
 	/* The chosen members have yet to archive what their directories cannot restore. */
 	world.given_up = writes_with(
 		world.given_up, writes_without(archived_writes(0, NULL), backed_up_writes(directory)));
+	return true;
 }
 
 /* ---- restores ---- */
@@ -280,7 +283,7 @@ take_step(Step step)
 	else if (STEP_BOOTSTRAP <= step && step <= STEP_RESTORE_FILE)
 		replace_site(step, site);
 	else if (step == STEP_CHOOSE && some.directory[0] != '\0')
-		choose(some.directory);
+		(void) choose(some.directory);
 	else if (step == STEP_LOSE && world.bucket.count > 0)
 		lose_objects();
 	else if (step == STEP_REVERT_BUCKET && bucket_copy.count == 0)
@@ -335,8 +338,7 @@ end_with_survivor(Site *site)
 			continue;
 		troubled_ns = world.now_ns;
 		if (site->advice[0] != '\0' && !has_chosen)
-			choose(site->advice);
-		has_chosen |= site->advice[0] != '\0';
+			has_chosen = choose(site->advice);
 		if (world.now_ns > end_ns)
 			violation("every wait ends", "site %td stays unprotected", site - world.sites);
 	}
@@ -363,7 +365,7 @@ end_without_data(const char *token)
 	if (name != NULL)
 	{
 		(void) snprintf(directory, sizeof(directory), "%.42s", name + 1);
-		choose(directory);
+		(void) choose(directory);
 		restored = restore_now(token, 0, PURPOSE_UNATTENDED);
 	}
 	if (restored.status != RUSD_OK &&

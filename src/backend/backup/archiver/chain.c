@@ -340,7 +340,8 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 		log_error("archived files are unreadable: check the password and permissions",
 				  LOG_TEXT("error", place->storage.message));
 	/* A backup has no tagged term.  If no part covers it, it may stem from before a rollback. */
-	if (!chain->was_listed && place->sent_index != 0 && last_part != 0 &&
+	if (!chain->was_listed && place->sent_index != 0 &&
+		(last_part != 0 || (place->was_claimed && place->settings->kind->has_histories)) &&
 		base.last_index > Max(last_part, place->sent_index))
 		chain->unproven = base;
 	chain->was_listed = true;

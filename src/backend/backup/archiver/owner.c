@@ -123,8 +123,10 @@ owner_locate(Destination *place, Catalog *catalog)
 	/* In an emptied bucket, other members may still be writing under the previous name. */
 	if (found.id != view->history.id || found.sequence > view->history.sequence ||
 		(exists && strcmp(found.name, view->history.name) != 0))
-		*view =
-			(ArchiveView){.history = found, .lineage = view->lineage, .pause_ns = view->pause_ns};
+		*view = (ArchiveView){.chain.was_listed = view->chain.was_listed,
+							  .history = found,
+							  .lineage = view->lineage,
+							  .pause_ns = view->pause_ns};
 	view->exists = exists;
 	/* The bucket may have lost it. */
 	if (exists && view->lineage.count > 0)

@@ -212,8 +212,8 @@ lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 
 /* ---- writing records ---- */
 
-/* Inherited entries outlast the removal of the directories in between. */
-static void
+/* Inherited entries outlast the directories in between.  Returns true if `other` is named. */
+static bool
 inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogHistory *other,
 			   Lineage *lineage)
 {
@@ -241,13 +241,27 @@ inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogH
 		if (entry->history_id != 0 || lineage->count == 0)
 			lineage_add(lineage, *entry);
 	}
+	return is_named;
 }
 
 bool
 lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineage)
 {
+	const CatalogHistory *parent = NULL;
+
+	/* The parent is the newest named history.  Others may be rivals, whose claims were not chosen. */
+	for (const CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
+		if (other->id == own->id && other->sequence < own->sequence)
+			parent = other;
 	for (uint32_t i = catalog->history_count; i > 0; i--)
-		inherit_record(catalog, own, &catalog->histories[i - 1], lineage);
+	{
+		const CatalogHistory *other = &catalog->histories[i - 1];
+
+		if ((parent == NULL || parent->id == other->id) &&
+			inherit_record(catalog, own, other, lineage))
+			parent = other;
+	}
 	for (const Replaced *entry = lineage->entries; entry < lineage->entries + lineage->count;
 		 entry++)
 	{

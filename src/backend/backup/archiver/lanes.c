@@ -160,9 +160,13 @@ lacks_first_backup(const Archiver *archiver)
 static bool
 parts_await_backup(const Archiver *archiver)
 {
-	return follows_gap(archiver, 0) ||
-		   (lacks_first_backup(archiver) && !archiver->schedule.attempts.is_failing &&
-			!archiver->fails[SEND_BACKUP]);
+	const ArchiveView *view = &archiver->view;
+	bool waits = !archiver->schedule.attempts.is_failing && !archiver->fails[SEND_BACKUP];
+
+	/* Earlier parts are in the history's previous directory, and another member's backup may end there. */
+	for (uint32_t i = 0; i < view->lineage.count; i++)
+		waits |= view->lineage.entries[i].history_id == view->history.id;
+	return follows_gap(archiver, 0) || (waits && lacks_first_backup(archiver));
 }
 
 static bool

@@ -104,6 +104,19 @@ lineage_stand_in(Catalog *catalog, CatalogHistory *history)
 
 /* ---- the definition ---- */
 
+/* Is the directory behind an earlier one of its history, which it replaces? */
+static bool
+was_rolled_back(const Catalog *catalog, const CatalogHistory *history)
+{
+	const Replaced *entry;
+
+	for (uint32_t at = 0; (entry = next_entry(catalog, history, NULL, &at)) != NULL;)
+		if (entry->history_id == history->id && history->has_backup &&
+			entry->up_to.index > history->end.index)
+			return true;
+	return false;
+}
+
 /* An unreadable end is not covered.  Nor is a history with two branches, by a mere position. */
 static bool
 entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
@@ -117,7 +130,7 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
 		 history = earlier != NULL && earlier->id == history->id ? earlier : NULL)
 	{
 		if (catalog_measure(catalog, history)->end.index > entry->up_to.index ||
-			history->was_refused)
+			history->was_refused || was_rolled_back(catalog, history))
 			return false;
 		if (history->end.term == 0 && history->end.index != 0)
 			history->end.term =

@@ -94,13 +94,18 @@ restore_lock_out_server(const char *member)
 	return result == FILE_LOCK_FREE;
 }
 
-/* Removes the files of a start that never got data, so that no server accepts a partial restore. */
+/*
+ * Removes the files of a start that never got data, so that no server accepts a partial restore, and
+ * the lineage of an interrupted restore, which may have had another source.
+ */
 static bool
 remove_start_files(int restoring)
 {
 	int member = openat(restoring, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	bool good = member >= 0 && (unlinkat(member, VERSION_FILE_NAME, 0) == 0 || errno == ENOENT) &&
 				(unlinkat(member, DATADIR_LOCK_FILE, 0) == 0 || errno == ENOENT) &&
+				(unlinkat(member, ARCHIVE_FOLDER "/" LINEAGE_NAME, 0) == 0 || errno == ENOENT) &&
+				(unlinkat(member, ARCHIVE_FOLDER, AT_REMOVEDIR) == 0 || errno == ENOENT) &&
 				fs_sync_directory(member) == 0;
 
 	if (member >= 0)

@@ -110,6 +110,8 @@ objects_put(Objects *objects, const char *directory, Object object)
 {
 	Object *there = objects_find(objects, directory, object.name);
 
+	if (objects->count == OBJECTS_MAX - LIMIT_MARGIN)
+		violation("every wait ends", "the objects of %s keep growing", directory);
 	Check(objects->count < OBJECTS_MAX && strlen(directory) < sizeof(object.directory));
 	memcpy(object.directory, directory, strlen(directory) + 1);
 	object.stored_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;

@@ -17,6 +17,8 @@ append(Site *site, uint32_t kind)
 	Cluster *cluster = &site->cluster;
 	LogEntry *entry = &cluster->log[++cluster->last_index];
 
+	if (cluster->last_index == ENTRIES_MAX - LIMIT_MARGIN)
+		violation("every wait ends", "the Raft log keeps growing");
 	Check(cluster->last_index < ENTRIES_MAX);
 	*entry = (LogEntry){.term = cluster->term,
 						.kind = kind,

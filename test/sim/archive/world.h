@@ -21,6 +21,8 @@
 #define WRITES_MAX 256
 #define ENTRIES_MAX 2048
 #define OBJECTS_MAX 1024
+/* A seed that comes this close to either limit fails, and needs the rest to end its step. */
+#define LIMIT_MARGIN 128
 #define HISTORIES_MAX 64
 #define QUOTA_BYTES (128 * MIB)
 

@@ -189,7 +189,8 @@ class Node:
         self.made = directory is None
         self.directory = directory or tempfile.mkdtemp(prefix="rusd-test.")
         self.data = os.path.join(self.directory, "data")
-        self.logfile = os.path.join(self.directory, "log")
+        # Tests fill the volumes that they mount, and a log there would lose lines.
+        self.logfile = self.directory + (".log" if os.path.ismount(self.directory) else "/log")
         self.client, self.peer = ports or free_ports(2)
         self.endpoint = "127.0.0.1:%d" % self.client
         self.process = None

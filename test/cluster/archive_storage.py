@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 def storage_call(build, cwd, remote, operation, *names, rclone="rclone", timeout=0, environment=None):
     return subprocess.run([build + "/storage_call", rclone, remote, str(timeout), operation, "\n".join(names)], cwd=cwd, env=environment,
-                          umask=0, check=True, stdout=subprocess.PIPE, text=True, timeout=4 * PATIENCE).stdout
+                          umask=0, check=True, stdout=subprocess.PIPE, text=True, errors="replace", timeout=4 * PATIENCE).stdout
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
@@ -102,6 +102,27 @@ def test_silent_rclone_is_killed(build, top, operation, script):  # noqa: F811
     program.write_text("#!/bin/sh\n%s\nexec sleep 1000\n" % script)
     program.chmod(0o700)
     assert "failed: rclone has not responded" in storage_call(build, top, "remote:", operation, "a", rclone=program, timeout=1)
+
+
+def test_names_of_a_wrong_password(build, shell):  # noqa: F811
+    """Some of so many names decrypt to random bytes, with a newline among them."""
+    shell.run(r"""export RCLONE_CONFIG=$PWD/rclone.conf
+        rclone config create right crypt remote=$PWD/bucket password=right
+        rclone config create wrong crypt remote=$PWD/bucket password=wrong
+        mkdir bucket
+        seq 3000 | while read -r i; do printf '%08d-0123456789abcdef-%016x/name\n' $i $i; done |
+            xargs rclone backend encode right: | cut -d/ -f1 | (cd bucket; xargs mkdir)
+        rclone lsf --format=sp wrong: 2>/dev/null >listed""")
+    assert not all(line.startswith(b"-1;") for line in (shell.top / "listed").read_bytes().rstrip().split(b"\n"))
+    assert "cannot be decrypted" in storage_call(build, shell.top, "wrong:", "list", environment=shell.environment)
+
+
+def test_stray_names(build, shell):  # noqa: F811
+    bucket = shell.top / "bucket"
+    bucket.mkdir()
+    for name in "a\nb", 'c"', "d;e", " f", "plain":
+        (bucket / name).touch()
+    assert storage_call(build, shell.top, "./bucket", "list", environment=shell.environment).endswith("plain\ndone")
 
 
 def test_local_remote_is_private(build, shell):  # noqa: F811

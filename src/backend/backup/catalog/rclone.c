@@ -35,6 +35,7 @@
 #define RCLONE_NO_TRANSFER 9
 /* Selects the files that the standard input names, without a listing. */
 #define RCLONE_NAMED "--files-from-raw=-", "--no-traverse"
+#define RCLONE_CSV "--format=tsp", "--csv", "--separator=;"
 
 typedef struct Rclone
 {
@@ -328,13 +329,21 @@ rclone_parse_entry(char *line, StorageEntry *entry)
 	return true;
 }
 
-/* Returns the number of entries with printable names, or -1.  `visit` may be NULL. */
+/*
+ * Returns the number of entries with printable names, or -1.  `visit` may be NULL.
+ *
+ * A wrong crypt password turns 1 name in 256 into random bytes, which may include newlines and NULs.
+ * CSV quotes a name that spans lines.  No name of an archive needs quotes, so those are skipped.
+ */
 static int64_t
 rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *visit, void *arg)
 {
-	const char *const plain[] = {"lsf", "--format=tsp", "--", path, NULL};
-	const char *const streamed[] = {"lsf", "--format=tsp", "-R", "--files-only", "--", path, NULL};
-	char line[2 * PATH_MAX];
+	const char *const plain[] = {"lsf", RCLONE_CSV, "--", path, NULL};
+	const char *const streamed[] = {"lsf", RCLONE_CSV, "-R", "--files-only", "--", path, NULL};
+	char *line = NULL;
+	size_t capacity = 0;
+	ssize_t length;
+	bool is_in_quotes = false;
 	StorageEntry entry;
 	int64_t count = 0;
 	Rclone rclone;
@@ -346,18 +355,26 @@ rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *vis
 	lines = fopencookie(&rclone, "r", (cookie_io_functions_t){.read = rclone_read_text});
 	if (lines == NULL)
 		return rclone_end(&rclone, ENOMEM);
-	for (error = 0; error == 0 && fgets(line, sizeof(line), lines) != NULL;)
+	for (error = 0; error == 0 && (length = getline(&line, &capacity, lines)) > 0;)
 	{
-		const char *end = line;
+		bool is_skipped = is_in_quotes, is_printable = true;
 
+		for (ssize_t i = 0; i < length; i++)
+		{
+			is_in_quotes ^= line[i] == '"';
+			is_skipped |= line[i] == '"' || line[i] == '\0';
+			is_printable &= (line[i] >= ' ' && line[i] <= '~') || line[i] == '\n';
+		}
+		if (is_skipped)
+			continue;
 		errno = EBADMSG;
 		if (!rclone_parse_entry(line, &entry) || (visit != NULL && !visit(arg, &entry)))
 			error = errno;
-		while (*end >= ' ' && *end <= '~')
-			end++;
-		count += *end == '\0';
+		count += is_printable;
 	}
-	error = ferror(lines) ? errno : error;
+	if (error == 0 && (!feof(lines) || is_in_quotes))
+		error = feof(lines) ? EBADMSG : errno;
+	free(line);
 	(void) fclose(lines);
 	return rclone_end(&rclone, error) == 0 ? count : -1;
 }

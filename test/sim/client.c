@@ -421,7 +421,7 @@ give_up(Client *client, Member *member, ClientOp *op)
 static void
 step_renewal(Client *client, Member *member, ClientOp *op)
 {
-	if (member->world->now < op->ask_at || !proposal_may_begin(&client->writer))
+	if (member->world->now < op->ask_at || !question_may_begin(&client->writer))
 		return;
 	op->ask_at = member->world->now + ASK_AGAIN_NS;
 	op->asked = member->world->now;
@@ -442,7 +442,7 @@ step_read(Client *client, Member *member, ClientOp *op)
 	if (try_read(client, member, op))
 		op->state = CLIENT_OP_FREE;
 	else if (op->kind == OP_IS_READ && op->read_index == 0 && member->world->now >= op->ask_at &&
-			 proposal_may_begin(&client->writer))
+			 question_may_begin(&client->writer))
 	{
 		op->ask_at = member->world->now + ASK_AGAIN_NS;
 		op->id = request_id(client, member, question_put(&client->writer, QUESTION_READ_INDEX, 0));

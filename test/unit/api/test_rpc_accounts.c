@@ -11,7 +11,7 @@
 
 #include "../fixtures/cmocka_all.h"
 
-#define MANY 400
+#define MANY (OPEN_REQUESTS_MAX + 100)
 
 static void
 change_auth(AuthAction action, int32_t option, const char *name, const char *second,
@@ -123,8 +123,9 @@ defer_all(ProposalPiece *last)
 	uint8_t bytes[PROPOSAL_PIECE_MAX];
 	uint32_t count = 0;
 
-	while (proposal_take(fixture->shm, fixture->slot, last, bytes) == RUSD_OK)
-		count++;
+	for (uint32_t before = UINT32_MAX; count != before; turn())
+		for (before = count; proposal_take(fixture->shm, fixture->slot, last, bytes) == RUSD_OK;)
+			count++;
 	return count;
 }
 
@@ -138,22 +139,23 @@ abandon_all(Client **puts, uint64_t last)
 		call_end(puts[i]);
 	}
 	for (uint64_t sequence = 1; sequence <= last; sequence++)
-		reply_put(
+		while (!reply_put(
 			fixture->shm, fixture->shm->raft_replies, fixture->slot,
-			&(Reply){.sequence = sequence, .generation = rpc->generation, .status = RUSD_TIMEOUT});
+			&(Reply){.sequence = sequence, .generation = rpc->generation, .status = RUSD_TIMEOUT}))
+			turn();
 	turn();
 }
 
 static void
 deferred_writes_leave_places_to_others(void **state)
 {
-	Client *puts[MANY];
+	static Client *puts[MANY];
 	ProposalPiece piece;
 
 	(void) state;
 	for (int i = 0; i < MANY; i++)
 		puts[i] = begin_put("k", 1);
-	assert_in_range(defer_all(&piece), 150, REPLY_PLACES - PLACES_FOR_QUESTIONS - 16);
+	assert_in_range(defer_all(&piece), OPEN_REQUESTS_MAX * 3 / 4, OPEN_REQUESTS_MAX * 15 / 16);
 	assert_int_not_equal(client_user(piece.user), 0);
 	ask_as("root");
 	put_now("k", 1);
@@ -164,7 +166,8 @@ static void
 commands_pass_the_writes_of_their_client(void **state)
 {
 	Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-	Client *puts[MANY], *compact;
+	static Client *puts[MANY];
+	Client *compact;
 	ProposalPiece piece;
 
 	(void) state;

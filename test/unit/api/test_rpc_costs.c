@@ -180,7 +180,7 @@ token_cache_shrinks_when_memory_is_short(void **state)
 	assert_int_equal(rpc->identities.by_token.count, 8);
 }
 
-/* There are more users than reply places. */
+/* There are more users than free reply places. */
 static void
 waiting_users_are_served_in_order(void **state)
 {
@@ -188,6 +188,8 @@ waiting_users_are_served_in_order(void **state)
 
 	(void) state;
 	add_users(USERS);
+	/* Stands for the writes of other users, which stay in flight. */
+	rpc->writes += OPEN_REQUESTS_MAX - REPLY_PLACES;
 	for (uint32_t i = 0; i < USERS; i++)
 	{
 		call_token = bytes_of(tokens[i]);

@@ -504,14 +504,14 @@ test_full_ring(void **state)
 static void
 test_many_at_once(void **state)
 {
-	static Client *puts[3 * REPLY_PLACES];
+	static Client *puts[OPEN_REQUESTS_MAX + 100];
 	size_t i;
 
 	(void) state;
 	for (i = 0; i < lengthof(puts); i++)
 		puts[i] = begin_put("k", i % 50);
 	/* Some places are left for keepalives and reads, and 1/9 of the rest for other users. */
-	assert_int_equal(rpc->writer.outstanding, REPLY_PLACES - 65 - 21);
+	assert_int_equal(rpc->writes, OPEN_REQUESTS_MAX - 65 - 1813);
 	serve_until(puts[lengthof(puts) - 1]);
 	for (i = 0; i < lengthof(puts); i++)
 	{

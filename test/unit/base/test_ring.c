@@ -18,7 +18,7 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/marks.h"
 #include "base/ipc/question.h"
-#include "base/ipc/ring.h"
+#include "base/ipc/replyqueue.h"
 #include "base/ipc/slot.h"
 
 #include "../fixtures/cmocka_all.h"
@@ -226,29 +226,68 @@ a_full_ring_wakes_its_writer(void **state)
 	shm_destroy(shm);
 }
 
+/* [ipc-9] Only the backend's wakeups make a sender refill its ring. */
 static void
 places_are_counted_until_the_answer(void **state)
 {
 	uint32_t slot;
 	ProposalWriter writer;
 	Shm *shm = one_backend(&slot, &writer);
+	ReplyRing *rings[] = {shm->raft_replies, shm->applier_replies};
+	Latch *latches[] = {&shm->latches[PROC_RAFT], &shm->latches[PROC_APPLIER]};
+	ReplyQueues queues[2] = {0};
+	Reply reply = {.generation = atomic_load(&shm->heads[slot].generation)}, taken;
+	uint64_t latest[2] = {0};
+
+	(void) state;
+	for (int round = 0; round < 3; round++)
+	{
+		while (proposal_may_begin(&writer))
+		{
+			reply.sequence = proposal_begin(&writer);
+			reply.value = reply.sequence % 3 == 0;
+			reply_send(&queues[reply.value], shm, rings[reply.value], slot, &reply);
+		}
+		assert_int_equal(writer.outstanding, OPEN_REQUESTS_MAX);
+		while (reply_take(&writer, &taken))
+		{
+			assert_true(taken.sequence > latest[taken.value] && taken.flags == 0);
+			latest[taken.value] = taken.sequence;
+			if (!latch_is_set(latches[taken.value]))
+				continue;
+			latch_reset(latches[taken.value]);
+			reply_queues_flush(&queues[taken.value], shm, rings[taken.value]);
+		}
+		assert_int_equal(writer.outstanding, 0);
+	}
+	reply_queues_free(&queues[0]);
+	reply_queues_free(&queues[1]);
+	shm_destroy(shm);
+}
+
+static void
+queued_replies_are_bounded_and_end_with_their_backend(void **state)
+{
+	uint32_t slot, count = 0;
+	ProposalWriter writer;
+	Shm *shm = one_backend(&slot, &writer);
+	ReplyQueues queues = {0};
 	Reply reply = {.generation = atomic_load(&shm->heads[slot].generation)}, taken;
 
 	(void) state;
-	for (uint64_t n = 1; n <= 3 * REPLY_PLACES; n++)
-	{
-		if (!proposal_may_begin(&writer))
-		{
-			/* Takes all answers from both rings. */
-			for (uint32_t i = 0; i < REPLY_PLACES; i++)
-				assert_true(reply_take(&writer, &taken));
-			assert_false(reply_take(&writer, &taken));
-			assert_int_equal(writer.outstanding, 0); /* [ipc-9] */
-		}
-		reply.sequence = proposal_begin(&writer);
-		assert_int_equal(reply.sequence, n);
-		reply_put(shm, n % 3 == 0 ? shm->raft_replies : shm->applier_replies, slot, &reply);
-	}
+	for (uint32_t i = 0; i < 2 * OPEN_REQUESTS_MAX; i++)
+		reply_send(&queues, shm, shm->applier_replies, slot, &reply);
+	for (; reply_take(&writer, &taken); count++)
+		reply_queues_flush(&queues, shm, shm->applier_replies);
+	assert_int_equal(count, REPLY_PLACES + OPEN_REQUESTS_MAX);
+
+	for (uint32_t i = 0; i < 2 * REPLY_PLACES; i++)
+		reply_send(&queues, shm, shm->applier_replies, slot, &reply);
+	assert_non_null(queues.pending);
+	slot_mark_dead(shm, slot);
+	reply_queues_flush(&queues, shm, shm->applier_replies);
+	assert_null(queues.pending);
+	reply_queues_free(&queues);
 	shm_destroy(shm);
 }
 
@@ -282,7 +321,7 @@ write_proposals(void *arg)
 		{
 			if (head.total_length == 0)
 			{
-				if (!proposal_may_begin(&stream->writer))
+				if (stream->writer.outstanding == REPLY_PLACES)
 					break;
 				head.sequence = proposal_begin(&stream->writer);
 				head.total_length = length_of(next);
@@ -530,7 +569,7 @@ random_rings_never_reach_beyond_the_buffer(void **state)
 }
 
 /*
- * If a request may begin, the ring for questions has a place, however many proposals wait in the
+ * If a question may begin, the ring for questions has a place, however many proposals wait in the
  * other ring.
  */
 static void
@@ -546,12 +585,12 @@ questions_have_a_place(void **state)
 	(void) state;
 	for (int round = 0; round < 5; round++)
 	{
-		while (proposal_may_begin(&writer))
+		while (question_may_begin(&writer))
 		{
 			asked++;
 			assert_int_equal(question_put(&writer, QUESTION_TRANSFER, asked), asked);
 		}
-		assert_int_equal(asked - taken, REPLY_PLACES); /* [ipc-9] */
+		assert_int_equal(asked - taken, QUESTION_PLACES);
 		while (question_take(shm, slot, &question) == RUSD_OK)
 		{
 			assert_int_equal(question.sequence, ++taken);
@@ -576,6 +615,7 @@ main(void)
 		cmocka_unit_test(a_full_ring_wakes_its_writer),
 		cmocka_unit_test(a_pooled_slot_touches_one_piece),
 		cmocka_unit_test(places_are_counted_until_the_answer),
+		cmocka_unit_test(queued_replies_are_bounded_and_end_with_their_backend),
 		cmocka_unit_test(proposals_and_answers_stream_between_threads),
 		cmocka_unit_test(nonsense_is_refused_and_dropped),
 		cmocka_unit_test(random_rings_never_reach_beyond_the_buffer),

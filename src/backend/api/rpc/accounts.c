@@ -294,7 +294,7 @@ account_admit_call(RpcCall *call)
 static bool
 has_reply_slot(const Rpc *rpc, const Account *account)
 {
-	uint32_t slots = REPLY_PLACES - PLACES_FOR_QUESTIONS;
+	uint32_t slots = OPEN_REQUESTS_MAX - PLACES_FOR_QUESTIONS;
 
 	return account->writes < REPLY_SLOT_FACTOR * (slots - Min(slots, rpc->writes)) &&
 		   (account->writes_max == 0 || account->writes < account->writes_max);
@@ -320,7 +320,7 @@ next_writer(const Rpc *rpc)
 {
 	Account *account, *next = NULL;
 
-	if (rpc->writes >= REPLY_PLACES - PLACES_FOR_QUESTIONS)
+	if (rpc->writes >= OPEN_REQUESTS_MAX - PLACES_FOR_QUESTIONS)
 		return NULL;
 	TAILQ_FOREACH(account, &rpc->account_lists[ACCOUNTS_WAITING], links[ACCOUNTS_WAITING])
 	{

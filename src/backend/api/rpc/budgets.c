@@ -113,7 +113,7 @@ read_write_budget(const Rpc *rpc, Account *account, Bytes name)
 	if (budget_of_user(rpc->shm, name, &budget) && budget.limits[BUDGET_WRITES] != BUDGET_NONE)
 		account->writes_max = (uint32_t) Min(
 			Max(budget.limits[BUDGET_WRITES] / TURNOVERS_PER_SECOND, REPLY_SLOTS_MIN),
-			REPLY_PLACES);
+			OPEN_REQUESTS_MAX);
 }
 
 Status

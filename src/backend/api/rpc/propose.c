@@ -36,6 +36,10 @@
 
 /* ---- replies to calls ---- */
 
+/*
+ * A bucket is a circular list, and points to its newest element.  Replies mostly arrive in order, so
+ * the wanted one is found first however many are open.
+ */
 static Asked **
 propose_bucket_of(Rpc *rpc, uint64_t sequence)
 {
@@ -49,17 +53,21 @@ propose_bucket_of(Rpc *rpc, uint64_t sequence)
 static Asked *
 take_by_sequence(Rpc *rpc, uint64_t sequence)
 {
-	Asked **link;
+	Asked **newest = propose_bucket_of(rpc, sequence);
+	Asked *before = *newest;
 
-	for (link = propose_bucket_of(rpc, sequence); *link != NULL; link = &(*link)->chain)
+	while (before != NULL)
 	{
-		Asked *asked = *link;
+		Asked *asked = before->chain;
 
 		if (asked->sequence == sequence)
 		{
-			*link = asked->chain;
+			before->chain = asked->chain;
+			if (asked == *newest)
+				*newest = before == asked ? NULL : before;
 			return asked;
 		}
+		before = asked == *newest ? NULL : asked;
 	}
 	return NULL;
 }
@@ -308,7 +316,12 @@ propose_expect_reply(RpcCall *call, Asked *asked, uint64_t sequence)
 {
 	Asked **bucket = propose_bucket_of(call->rpc, sequence);
 
-	*asked = (Asked){.sequence = sequence, .call = call, .chain = *bucket};
+	*asked = (Asked){.sequence = sequence, .call = call, .chain = asked};
+	if (*bucket != NULL)
+	{
+		asked->chain = (*bucket)->chain;
+		(*bucket)->chain = asked;
+	}
 	*bucket = asked;
 }
 
@@ -324,7 +337,7 @@ propose_put(Rpc *rpc, RpcCall *call)
 
 	if (!proposal->begun)
 	{
-		if (rpc->proposals >= REPLY_PLACES - PLACES_FOR_QUESTIONS ||
+		if (rpc->proposals >= OPEN_REQUESTS_MAX - PLACES_FOR_QUESTIONS ||
 			!proposal_may_begin(&rpc->writer))
 			return false;
 		if (call->list == LIST_PUT)
@@ -355,7 +368,7 @@ propose_take_back(Rpc *rpc, RpcCall *call)
 		return;
 	Check(call->proposal.put == 0 &&
 		  call->proposal.piece.sequence + 1 == rpc->writer.next_sequence);
-	*propose_bucket_of(rpc, call->proposal.piece.sequence) = call->asked.chain;
+	(void) take_by_sequence(rpc, call->proposal.piece.sequence);
 	rpc->writer.next_sequence--;
 	rpc->writer.outstanding--;
 	rpc->proposals--;
@@ -417,9 +430,14 @@ check_proposal(RpcCall *call, EntryKind kind)
 
 	if (control->draining)
 		return RUSD_STOPPED;
-	/* Those who write through other members can make this one lag for a moment.  That must not fail its own clients. */
-	if (control->commit_index > applied + APPLY_BACKLOG_MAX)
-		return rpc->now_ns - call->begun_ns < BACKLOG_WAIT_NS ? RUSD_AGAIN : RUSD_TOO_MANY_REQUESTS;
+	/* One large commit makes the applier lag for a moment.  Time in other queues does not count. */
+	if (unlikely(control->commit_index > applied + APPLY_BACKLOG_MAX))
+	{
+		if (call->waits_ns == 0)
+			call->waits_ns = rpc->now_ns;
+		return rpc->now_ns - call->waits_ns < BACKLOG_WAIT_NS ? RUSD_AGAIN : RUSD_TOO_MANY_REQUESTS;
+	}
+	call->waits_ns = 0;
 	call->proposal.piece.kind = (uint16_t) kind;
 	/*
 	 * etcd's encoding may be longer than the client's, but never twice as long.  So if twice the
@@ -582,7 +600,7 @@ ask(RpcCall *call, QuestionKind kind, uint64_t value)
 	Rpc *rpc = call->rpc;
 
 	Check(call->verdict.allows);
-	if (!proposal_may_begin(&rpc->writer))
+	if (!question_may_begin(&rpc->writer))
 		return RUSD_AGAIN;
 	call->holds |= HOLD_PROPOSAL;
 	propose_expect_reply(call, &call->asked, question_put(&rpc->writer, kind, value));
@@ -595,7 +613,7 @@ ask_beside(RpcCall *call, Asked *asked, QuestionKind kind, uint64_t value)
 {
 	Rpc *rpc = call->rpc;
 
-	if (!proposal_may_begin(&rpc->writer))
+	if (!question_may_begin(&rpc->writer))
 		return RUSD_AGAIN;
 	call->holds |= HOLD_PROPOSAL;
 	call->beside++;

@@ -9,7 +9,7 @@
  * A read keeps the index of its own round.  Later rounds have higher indexes.  On a member that is
  * slow to apply entries, a read that waited for the index of the latest round might never end.
  *
- * One round is under way at a time.  It takes a place in raft's reply ring until its answer comes.
+ * One round is under way at a time.
  *
  * src/backend/api/rpc/readindex.c
  */
@@ -115,7 +115,7 @@ read_index_begin(Rpc *rpc)
 		return;
 	}
 	if (rounds->wanted <= rounds->begun || rounds->sequence != 0 ||
-		!proposal_may_begin(&rpc->writer))
+		!question_may_begin(&rpc->writer))
 		return;
 	rounds->sequence = question_put(&rpc->writer, QUESTION_READ_INDEX, 0);
 	rounds->asked_ns = rpc->now_ns;

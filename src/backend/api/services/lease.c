@@ -241,7 +241,7 @@ lease_leases(RpcCall *call)
 
 /*
  * The most renewals of one stream that may wait at the same time.  This must be lower than the
- * connection's REPLY_PLACES.
+ * connection's PLACES_FOR_QUESTIONS.
  */
 #define RENEWALS_MAX 64
 /* The most bytes that an answer takes: header, ID and TTL. */
@@ -330,7 +330,7 @@ ask_again(RpcCall *call, Renewal *renewal)
 		return rpc_control(rpc)->leader_id == 0 ? RUSD_NO_LEADER : RUSD_TIMEOUT;
 	return ask_beside(call, &renewal->asked, QUESTION_KEEP_ALIVE, (uint64_t) renewal->id) == RUSD_OK
 			   ? RUSD_AGAIN
-			   : RUSD_TOO_MANY_REQUESTS;
+			   : RUSD_LEADER_CHANGED;
 }
 
 static void

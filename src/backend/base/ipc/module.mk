@@ -6,6 +6,7 @@ SERVER_OBJS += src/backend/base/ipc/budgets.o
 SERVER_OBJS += src/backend/base/ipc/slot.o
 SERVER_OBJS += src/backend/base/ipc/latch.o
 SERVER_OBJS += src/backend/base/ipc/ring.o
+SERVER_OBJS += src/backend/base/ipc/replyqueue.o
 SERVER_OBJS += src/backend/base/ipc/process.o
 SERVER_OBJS += src/backend/base/ipc/inject.o
 SERVER_OBJS += src/backend/base/ipc/interest.o

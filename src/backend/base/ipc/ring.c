@@ -155,7 +155,7 @@ proposal_writer_init(ProposalWriter *writer, Shm *shm, uint32_t slot)
 bool
 proposal_may_begin(const ProposalWriter *writer)
 {
-	return writer->outstanding < REPLY_PLACES;
+	return writer->outstanding < OPEN_REQUESTS_MAX;
 }
 
 uint64_t
@@ -253,18 +253,20 @@ proposal_is_taken(const ProposalWriter *writer)
 
 static bool
 take_from(ProposalWriter *writer, const ReplyRing *rings, const SlotAck *acks,
-		  _Atomic uint64_t *tail_word, Reply *reply)
+		  _Atomic uint64_t *tail_word, ProcKind sender, Reply *reply)
 {
 	const ReplyRing *ring = &rings[writer->slot];
 	uint64_t head = atomic_load_explicit(&acks[writer->slot].replies, memory_order_acquire);
 	uint64_t tail = atomic_load_explicit(tail_word, memory_order_relaxed);
 	uint32_t generation =
 		atomic_load_explicit(&writer->shm->heads[writer->slot].generation, memory_order_relaxed);
-	bool found = false;
+	bool found = false, was_full = false;
 
 	while (!found && tail != head)
 	{
 		*reply = ring->places[tail % REPLY_PLACES];
+		was_full |= (reply->flags & REPLY_FILLS_RING) != 0;
+		reply->flags &= ~(uint32_t) REPLY_FILLS_RING;
 		tail++;
 		if (reply->generation == generation)
 		{
@@ -274,6 +276,8 @@ take_from(ProposalWriter *writer, const ReplyRing *rings, const SlotAck *acks,
 		}
 	}
 	atomic_store_explicit(tail_word, tail, memory_order_release);
+	if (unlikely(was_full))
+		latch_set(&writer->shm->latches[sender]);
 	return found;
 }
 
@@ -284,8 +288,9 @@ reply_take(ProposalWriter *writer, Reply *reply)
 	BackendArea *area = shm->areas[writer->slot];
 
 	return take_from(writer, shm->applier_replies, shm->applier_acks, &area->applier_reply_tail,
-					 reply) ||
-		   take_from(writer, shm->raft_replies, shm->raft_acks, &area->raft_reply_tail, reply);
+					 PROC_APPLIER, reply) ||
+		   take_from(writer, shm->raft_replies, shm->raft_acks, &area->raft_reply_tail, PROC_RAFT,
+					 reply);
 }
 
 /* ---- raft ---- */
@@ -358,17 +363,34 @@ proposal_drop_all(Shm *shm, uint32_t slot)
 
 /* ---- raft, applier ---- */
 
-void
+/*
+ * The tail only rises, so if the ring is full now, its last reply filled it when it was put.  The
+ * backend has yet to take that one, and then wakes the sender.  A false tail harms only its backend.
+ */
+bool
 reply_put(Shm *shm, ReplyRing *rings, uint32_t slot, const Reply *reply)
 {
-	SlotAck *acks = rings == shm->raft_replies ? shm->raft_acks : shm->applier_acks;
-	uint64_t head;
+	bool is_raft = rings == shm->raft_replies;
+	SlotAck *acks = is_raft ? shm->raft_acks : shm->applier_acks;
+	const BackendArea *area;
+	uint64_t head, filled;
+	Reply *place;
 
 	if (slot >= shm->layout.slot_count || !slot_is_live(shm, slot, reply->generation))
-		return;
+		return true;
+	area = shm->areas[slot];
 	head = atomic_load_explicit(&acks[slot].replies, memory_order_relaxed);
-	rings[slot].places[head % REPLY_PLACES] = *reply;
+	filled =
+		head - atomic_load_explicit(is_raft ? &area->raft_reply_tail : &area->applier_reply_tail,
+									memory_order_acquire);
+	if (unlikely(filled >= REPLY_PLACES))
+		return false;
+	place = &rings[slot].places[head % REPLY_PLACES];
+	*place = *reply;
+	if (unlikely(filled == REPLY_PLACES - 1))
+		place->flags |= REPLY_FILLS_RING;
 	atomic_store_explicit(&acks[slot].replies, head + 1, memory_order_release);
+	return true;
 }
 
 void
@@ -387,16 +409,29 @@ reply_wake(Shm *shm, uint32_t slot)
  * it sets the mark, it gets no answer, and does not need one any more.
  */
 
-StaticAssert(QUESTION_PLACES >= REPLY_PLACES && (QUESTION_PLACES & (QUESTION_PLACES - 1)) == 0,
-			 "the ring has a place for each open request");
+StaticAssert((QUESTION_PLACES & (QUESTION_PLACES - 1)) == 0, "a power of two");
+
+bool
+question_may_begin(const ProposalWriter *writer)
+{
+	const Shm *shm = writer->shm;
+	uint64_t head =
+		atomic_load_explicit(&shm->areas[writer->slot]->question_head, memory_order_relaxed);
+	uint64_t tail =
+		atomic_load_explicit(&shm->ring_tails[writer->slot].questions, memory_order_acquire);
+
+	return proposal_may_begin(writer) && head - tail < QUESTION_PLACES;
+}
 
 uint64_t
 question_put(ProposalWriter *writer, QuestionKind kind, uint64_t value)
 {
 	BackendArea *area = writer->shm->areas[writer->slot];
 	uint64_t head = atomic_load_explicit(&area->question_head, memory_order_relaxed);
-	uint64_t sequence = proposal_begin(writer);
+	uint64_t sequence;
 
+	Check(question_may_begin(writer));
+	sequence = proposal_begin(writer);
 	area->questions[head % QUESTION_PLACES] =
 		(Question){.sequence = sequence, .value = value, .kind = kind};
 	atomic_store_explicit(&area->question_head, head + 1, memory_order_release);
@@ -421,7 +456,7 @@ question_take(Shm *shm, uint32_t slot, Question *question)
 		return RUSD_INVALID;
 	}
 	*question = area->questions[tail % QUESTION_PLACES];
-	atomic_store_explicit(tail_word, tail + 1, memory_order_relaxed);
+	atomic_store_explicit(tail_word, tail + 1, memory_order_release);
 	return RUSD_OK;
 }
 

@@ -307,7 +307,7 @@ wait_for_read_index(ProposalWriter *writer)
 	Status status = RUSD_TIMEOUT;
 	Reply reply;
 
-	if (proposal_may_begin(writer))
+	if (question_may_begin(writer))
 		status = wait_for_reply(writer, question_put(writer, QUESTION_READ_INDEX, 0), &reply);
 	while (status == RUSD_OK && atomic_load_explicit(applied, memory_order_acquire) < reply.value)
 	{
@@ -728,7 +728,7 @@ request_repair(Compare *compare)
 		return;
 	}
 	compare->has_damaged_file = true;
-	if (!proposal_may_begin(&compare->writer) ||
+	if (!question_may_begin(&compare->writer) ||
 		step_failed("request a snapshot",
 					wait_for_reply(&compare->writer,
 								   question_put(&compare->writer, QUESTION_MEND, 0), &reply)))

@@ -98,6 +98,7 @@ consensus_destroy(Consensus *c)
 		free(c->requests.sent[i].copy);
 #endif
 	free(c->answers.owed);
+	reply_queues_free(&c->answers.queues);
 	free(c->requests.logged);
 	free(c->requests.sent);
 	free(c->reads.list);
@@ -230,6 +231,7 @@ begin_turn(Consensus *c)
 
 	/* This comes before everything else, while no variable refers to the memory of a backend. */
 	slot_acknowledge_dead(shm, shm->raft_acks, &c->deaths_seen, forget_slot, c);
+	reply_queues_flush(&c->answers.queues, shm, shm->raft_replies);
 
 	/* This comes before all decisions, so that none of them is based on old positions. */
 	append_take_in(c);

@@ -19,6 +19,7 @@
 #include "base/ipc/leases.h"
 #include "base/ipc/marks.h"
 #include "base/ipc/question.h"
+#include "base/ipc/replyqueue.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
@@ -41,6 +42,7 @@ typedef struct Answers
 {
 	uint64_t given; /* how many answers were ever given */
 	Owed *owed;     /* [slot_count] */
+	ReplyQueues queues;
 } Answers;
 
 /* This member's own requests carry the slot number of raft, which no backend has. */
@@ -507,8 +509,8 @@ extern Status judge_deletion(Consensus *c, uint64_t pages);
 /* ==== fairqueue.c: deficit round robin between clients, and write budgets ==== */
 
 #define FLOWS 4096
-/* The most rounds in flight: 4 MiB of cost per client. */
-#define WINDOW_MAX 16
+/* The most rounds in flight: under contention, about 5,000 small puts per client. */
+#define WINDOW_MAX 64
 
 /* Stands for a deferred proposal, which its backend will send again. */
 typedef struct Ticket

@@ -39,7 +39,7 @@ answers_put(Consensus *c, uint32_t slot, Reply *reply)
 {
 	if (FAULT(answer_to_successor))
 		reply->generation = atomic_load(&c->shm->heads[slot].generation);
-	reply_put(c->shm, c->shm->raft_replies, slot, reply);
+	reply_send(&c->answers.queues, c->shm, c->shm->raft_replies, slot, reply);
 	c->answers.given++;
 }
 
@@ -70,7 +70,7 @@ answers_are_full(const Consensus *c, uint32_t slot, uint32_t generation)
 {
 	const Owed *owed = &c->answers.owed[slot];
 
-	return owed->generation == generation && owed->count >= REPLY_PLACES;
+	return owed->generation == generation && owed->count >= OPEN_REQUESTS_MAX;
 }
 
 /* ---- proposals in the log ---------------------------------------------------------------------- */

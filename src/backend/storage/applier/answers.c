@@ -125,7 +125,8 @@ answers_send(Applier *applier)
 		Answer *answer = &applier->answers[i];
 
 		snapshot_fill_reply(root, &answer->reply);
-		reply_put(applier->shm, applier->shm->applier_replies, answer->slot, &answer->reply);
+		reply_send(&applier->replies, applier->shm, applier->shm->applier_replies, answer->slot,
+				   &answer->reply);
 	}
 	/*
 	 * Answers to the same slot usually follow each other, so one wake is enough for several
@@ -178,7 +179,8 @@ later_send(Applier *applier, int64_t done)
 			continue;
 		}
 		snapshot_fill_reply(root, &later->reply);
-		reply_put(applier->shm, applier->shm->applier_replies, later->slot, &later->reply);
+		reply_send(&applier->replies, applier->shm, applier->shm->applier_replies, later->slot,
+				   &later->reply);
 		reply_wake(applier->shm, later->slot);
 	}
 	applier->later_count = kept;

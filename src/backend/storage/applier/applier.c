@@ -155,6 +155,7 @@ applier_destroy(Applier *applier)
 	interests_destroy(applier->interests);
 	free(applier->install.incoming);
 	free(applier->later);
+	reply_queues_free(&applier->replies);
 	free(applier);
 }
 
@@ -560,6 +561,7 @@ step(Applier *applier)
 	Status status;
 
 	slots_forget_dead(applier);
+	reply_queues_flush(&applier->replies, applier->shm, applier->shm->applier_replies);
 	did = interests_take(applier->interests, all);
 	holders_step(applier, now);
 	status = install_step(applier, &did);

@@ -9,8 +9,8 @@
 
 #include "base/format/entry.h"
 #include "base/ipc/interest.h"
+#include "base/ipc/replyqueue.h"
 #include "base/ipc/requests.h"
-#include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "storage/applier/applier.h"
 #include "storage/pagecache/checkpoint.h"
@@ -143,6 +143,7 @@ struct Applier
 	uint64_t defragment_free;     /* the same of pages_free */
 	Answer answers[BATCH_ENTRIES];
 	uint32_t answer_count;
+	ReplyQueues replies;
 	Later *later;
 	uint32_t later_count;
 	uint32_t later_capacity;

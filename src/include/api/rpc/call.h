@@ -289,7 +289,10 @@ struct RpcCall
 	 */
 	uint8_t rights;
 	Verdict verdict;
-	/* A stream: since when its next request waits for a state to judge it by; 0: none does. */
+	/*
+	 * Since when a stream's next request has waited for a state to judge it by, a write for the
+	 * applier, or a read for memory.  0: it does not wait.
+	 */
 	uint64_t waits_ns;
 	/*
 	 * The user whose rights were checked.  Only the audit log, and calls that wait for others, need

@@ -42,7 +42,7 @@
 /* etcd cannot send a longer message (KV-45). */
 #define LARGEST_ANSWER INT32_MAX
 /*
- * Proposals leave so many reply places free.  Otherwise a client that always has many puts under
+ * Proposals leave so many of OPEN_REQUESTS_MAX free.  Otherwise a client that always has many puts under
  * way could renew no lease, and read nothing.  A read index needs one, and keepalives the others.
  */
 #define PLACES_FOR_QUESTIONS 65

@@ -28,7 +28,7 @@
 #define PROPOSAL_RING_BYTES (256 * 1024)
 #define SHORT_RING_BYTES (PROPOSAL_RING_BYTES / 4)
 #define LONG_RING_SLOTS 512
-#define QUESTION_PLACES 256 /* a power of two, not below REPLY_PLACES */
+#define QUESTION_PLACES 256 /* a power of two */
 
 /* A question of a backend for its raft: see ipc/question.h. */
 typedef struct Question

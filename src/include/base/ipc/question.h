@@ -3,9 +3,8 @@
  *	  Questions: requests of a backend to raft that add no entry to the log.
  *
  * They have a ring of their own in the backend's area, and raft empties it at every turn.  So a
- * proposal that waits for room does not hold up a question.  The ring has a place for each request
- * that a backend may have open (REPLY_PLACES), so it is never full.  raft answers through the ring
- * of its replies, as it does for proposals.
+ * proposal that waits for room does not hold up a question.  raft answers through the ring of its
+ * replies, as it does for proposals.
  *
  * src/include/base/ipc/question.h
  */
@@ -23,8 +22,10 @@ typedef enum QuestionKind
 } QuestionKind;
 
 /* ---- backend ---- */
+/* True if another request may be opened, and the ring has space.  Nothing signals new space. */
+extern bool question_may_begin(const ProposalWriter *writer);
 /*
- * To be called only if proposal_may_begin() returns true.  The caller must call proposal_wake()
+ * To be called only if question_may_begin() returns true.  The caller must call proposal_wake()
  * afterwards.
  */
 extern uint64_t question_put(ProposalWriter *writer, QuestionKind kind, uint64_t value);

@@ -10,9 +10,8 @@
  * impossible, its backend is hostile or broken.  raft then drops everything in the ring, and the
  * backend gets no answer.
  *
- * A backend has two reply rings.  It may have at most REPLY_PLACES requests whose reply it has not
- * taken, so neither ring can overflow.  Only taking the reply frees the place, even if the client
- * was answered before.
+ * A backend has two reply rings, and replies that do not fit wait with their sender (replyqueue.h).
+ * A request is open until the backend has taken its reply, even if the client was answered before.
  *
  * src/include/base/ipc/ring.h
  */
@@ -23,6 +22,11 @@
 #include "base/ipc/shmem.h"
 
 #define REPLY_PLACES 256 /* in each of a backend's two reply rings; a power of two */
+/*
+ * Request memory limits a connection's writes in flight, at over 2 kB each.  This only bounds what
+ * raft and the applier hold for one slot, and keeps the count of BackendArea.result_pin in range.
+ */
+#define OPEN_REQUESTS_MAX 16384
 
 /* raft's answer to a question about a lease. */
 typedef struct LeaseTime
@@ -87,6 +91,8 @@ StaticAssert(sizeof(Reply) == 64, "a reply fills one cache line");
 #define REPLY_OVER_QUOTA 2
 /* With RUSD_AGAIN: the proposal was deferred, and is now due.  Send it with PROPOSAL_ADMITTED. */
 #define REPLY_ADMITTED 8
+/* Internal to ring.c: further replies may be queued, so taking this one wakes the sender. */
+#define REPLY_FILLS_RING 16
 
 /* How far raft has read the rings of a backend. */
 typedef struct RingTails
@@ -157,7 +163,7 @@ typedef struct ProposalWriter
 } ProposalWriter;
 
 extern void proposal_writer_init(ProposalWriter *writer, Shm *shm, uint32_t slot);
-/* True if both reply rings have a free place. */
+/* True if fewer than OPEN_REQUESTS_MAX requests are open. */
 extern bool proposal_may_begin(const ProposalWriter *writer);
 /* Returns the sequence number.  The request is outstanding until reply_take() has its reply. */
 extern uint64_t proposal_begin(ProposalWriter *writer);
@@ -202,10 +208,10 @@ extern void proposal_drop_all(Shm *shm, uint32_t slot);
 
 /* ---- raft, applier ---- */
 /*
- * Puts a reply into the ring of a backend.  Drops the reply if that backend has ended.  Call
- * reply_wake() once after all replies, not after each.
+ * Puts a reply into the ring of a backend, or drops it if that backend has ended.  Returns false if
+ * the ring is full.  Call reply_wake() once after all replies, not after each.
  */
-extern void reply_put(Shm *shm, ReplyRing *rings, uint32_t slot, const Reply *reply);
+extern bool reply_put(Shm *shm, ReplyRing *rings, uint32_t slot, const Reply *reply);
 extern void reply_wake(Shm *shm, uint32_t slot);
 
 #endif /* IPC_RING_H */

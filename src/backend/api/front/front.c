@@ -65,10 +65,14 @@ call_deliver(RpcCall *call)
 	if (has_failed)
 		secret_forget_unused(call);
 	if (call->answer.kind == ANSWER_BYTES)
+	{
 		work_charge(call->rpc, call->answer.length / BYTES_PER_WORK);
+		call->unsent_bytes = (uint32_t) Min(call->answer.length, SMALL_ANSWER);
+		call->rpc->unsent_bytes += call->unsent_bytes;
+	}
+	call->bounded = false;
 	if (call->stage == CALL_STREAMS)
 	{
-		call->bounded = false;
 		if (call->method != NULL)
 			call->answer.source->begun =
 				&call->rpc->area->counters[call_counter(call->method->number, CALLS_SENT)];
@@ -125,7 +129,8 @@ call_settle(RpcCall *call, Status status)
 		call_undo_settle(call, status);
 	else if (unlikely(status == RUSD_AGAIN))
 	{
-		if (call->list != LIST_CPU && call->list != LIST_SHARE && call->list != LIST_SLICE)
+		if (call->list != LIST_CPU && call->list != LIST_SHARE && call->list != LIST_SLICE &&
+			call->list != LIST_EXCESS_READS)
 			call_to_list(call, LIST_RETRY);
 	}
 	else if (unlikely(status != RUSD_OK))
@@ -230,6 +235,9 @@ call_gone(RpcCall *call, int code)
 		secret_forget_unused(call);
 	}
 	propose_abandon(call);
+	if (call->unsent_bytes > 0)
+		answer_release_memory(call->rpc, call->unsent_bytes);
+	call->unsent_bytes = 0;
 	call_move(call, CALL_LEFT, call->list);
 	if ((call->holds & HOLD_SOURCE) == 0)
 		snapshot_let_go(call);
@@ -501,17 +509,31 @@ run_list(Rpc *rpc, CallList list)
 	}
 }
 
-/* [rpc-27] Newest first, because the older calls are about to expire. */
+/* Returns when the next call that waits for this limiter may run. */
+static uint64_t
+excess_due(const Rpc *rpc, const Limiter *limiter)
+{
+	CallList list = excess_list(rpc, limiter);
+
+	if (likely(rpc->lists[list].first == NULL))
+		return UINT64_MAX;
+	return Max(limiter_due(rpc, limiter), list == LIST_EXCESS_READS ? answer_memory_due(rpc) : 0);
+}
+
+/* [rpc-27] Under a limit the newest goes first, because the older calls are about to expire. */
 static void
 run_excess(Rpc *rpc, Limiter *limiter)
 {
-	RpcCall *call;
+	CallList list = excess_list(rpc, limiter);
 
-	while (unlikely((call = rpc->lists[excess_list(rpc, limiter)].last) != NULL) &&
-		   limiter_due(rpc, limiter) <= rpc->now_ns && may_continue(rpc))
+	while (excess_due(rpc, limiter) <= rpc->now_ns && may_continue(rpc))
 	{
+		RpcCall *call = limiter->limit != 0 ? rpc->lists[list].last : rpc->lists[list].first;
+
 		call_to_list(call, LIST_NONE);
-		limiter_admit(limiter, call);
+		call->has_queued = list == LIST_EXCESS_READS;
+		if (limiter_of(call) != NULL)
+			limiter_admit(limiter, call);
 		run_step(call);
 	}
 }
@@ -622,8 +644,7 @@ front_next_due(const Rpc *rpc)
 	if (rpc->lists[LIST_RETRY].first != NULL)
 		due = Min(due, rpc->now_ns + RETRY_NS);
 	for (int i = 0; i < LIMITER_COUNT; i++)
-		if (unlikely(rpc->lists[excess_list(rpc, &rpc->limiters[i])].first != NULL))
-			due = Min(due, limiter_due(rpc, &rpc->limiters[i]));
+		due = Min(due, excess_due(rpc, &rpc->limiters[i]));
 	due = Min(due, identities_due(rpc));
 	if (rpc->leader_watchers > 0)
 		due = Min(due, rpc->leader_check_ns);

@@ -9,7 +9,116 @@
 #include "api/rpc/rpc.h"
 #include "base/ipc/ring.h"
 
+/* ==== waiting for memory ==== */
+
+/*
+ * A response holds memory until the client's window admits it, and costs far more than its waiting
+ * request.  So a connection produces responses only as fast as it sends them [rpc-30].
+ */
+
+/* Unsent responses may take this fraction of --backend-memory, or less while that is tight. */
+#define UNSENT_DIVISOR 32
+#define UNSENT_TIGHT_DIVISOR 256
+/* Shorter responses overtake the queue, up to twice that limit. */
+#define SHORT_ANSWER 4096
+/* As for large requests: if long-lived calls hold the memory, a read fails after this time. */
+#define MEMORY_WAIT_MAX_NS UINT64_C(10000000000)
+
+static bool
+memory_is_tight(const Rpc *rpc)
+{
+	return atomic_load_explicit(rpc->shm->memory_is_tight, memory_order_relaxed) != 0;
+}
+
+static uint64_t
+unsent_limit(const Rpc *rpc)
+{
+	uint64_t divisor = memory_is_tight(rpc) ? UNSENT_TIGHT_DIVISOR : UNSENT_DIVISOR;
+
+	return Max(rpc->shm->layout.backend_memory / divisor, 4 * SMALL_ANSWER);
+}
+
+static bool
+is_far_over_limit(const Rpc *rpc)
+{
+	return unlikely(rpc->unsent_bytes >= 2 * unsent_limit(rpc));
+}
+
+uint64_t
+answer_memory_due(const Rpc *rpc)
+{
+	return rpc->unsent_bytes >= unsent_limit(rpc) ? UINT64_MAX : rpc->memory_retry_ns;
+}
+
+static bool
+is_next_for_memory(const RpcCall *call)
+{
+	const Rpc *rpc = call->rpc;
+
+	return (rpc->lists[LIST_EXCESS_READS].first == NULL || call->has_queued) &&
+		   answer_memory_due(rpc) <= rpc->now_ns;
+}
+
+bool
+answer_has_memory(const RpcCall *call, uint64_t bytes)
+{
+	const Rpc *rpc = call->rpc;
+
+	/* Inner calls and HTTP pages have short results. */
+	if (call->method == NULL)
+		return true;
+	if (bytes <= SHORT_ANSWER && !is_far_over_limit(rpc))
+		return true;
+	if (!is_next_for_memory(call))
+		return false;
+	/* A response that net cannot copy fails for good. */
+	return likely(rpc->unsent_bytes == 0 && !memory_is_tight(rpc)) ||
+		   budget_has_space(rpc->budget, bytes);
+}
+
+Status
+answer_await_memory(RpcCall *call)
+{
+	Rpc *rpc = call->rpc;
+
+	if (call->method == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	if (call->waits_ns == 0)
+	{
+		call->waits_ns = rpc->now_ns;
+		count(rpc->area, COUNTER_MEMORY_WAITS, 1);
+	}
+	/* It was this call's turn, so an allocation has failed.  Other connections signal nothing. */
+	if (is_next_for_memory(call))
+	{
+		if (rpc->unsent_bytes == 0 && rpc->now_ns - call->waits_ns >= MEMORY_WAIT_MAX_NS)
+			return RUSD_MEMORY_EXCEEDED;
+		rpc->memory_retry_ns = rpc->now_ns + RETRY_NS;
+	}
+	/* T_req is for what other members must do, and the call has its read index. */
+	call->bounded = false;
+	if (call->limiter != NULL)
+		limiter_leave(call);
+	call_to_list(call, LIST_EXCESS_READS);
+	return RUSD_AGAIN;
+}
+
+void
+answer_release_memory(Rpc *rpc, uint64_t bytes)
+{
+	Assert(bytes <= rpc->unsent_bytes);
+	rpc->unsent_bytes -= bytes;
+	rpc->memory_retry_ns = 0;
+}
+
 /* ==== ranges ==== */
+
+/* Memory for sorting is left out, or one sorted list would hold up all other reads. */
+static uint64_t
+unsent_cost(const OpenRange *open)
+{
+	return Min(open->memory, SMALL_ANSWER);
+}
 
 static Status
 open_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, OpenRange *open)
@@ -24,6 +133,7 @@ open_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, OpenRange 
 	if (status == RUSD_OK)
 	{
 		range_use_spare(open->reader, rpc->budget);
+		rpc->unsent_bytes += unsent_cost(open);
 		return RUSD_OK;
 	}
 	open->reader = NULL;
@@ -38,6 +148,7 @@ finish_range(Rpc *rpc, OpenRange *open)
 		return;
 	range_close(open->reader);
 	rpc->budget->give(rpc->budget, open->memory);
+	answer_release_memory(rpc, unsent_cost(open));
 	open->reader = NULL;
 }
 
@@ -371,6 +482,15 @@ write_answer_keep(RpcCall *call, WriteAnswer *answer)
 	return status;
 }
 
+/* A write cannot wait in the queue of reads.  If memory is short, its result stays in the store. */
+static uint64_t
+write_answer_copy_max(const RpcCall *call, const WriteAnswer *answer)
+{
+	bool is_pinned = (answer->reply.flags & REPLY_PINNED) != 0;
+
+	return is_pinned && is_far_over_limit(call->rpc) ? SHORT_ANSWER : SMALL_ANSWER;
+}
+
 static Status
 write_answer_slice(RpcCall *call, WriteAnswer *answer)
 {
@@ -390,7 +510,7 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 		return status;
 	if (answer->length > LARGEST_ANSWER)
 		return RUSD_ANSWER_TOO_LARGE;
-	if (answer->length <= SMALL_ANSWER && !answer->measuring.is_sliced)
+	if (!answer->measuring.is_sliced && answer->length <= write_answer_copy_max(call, answer))
 		return answer_encode(call, &answer->snapshot, answer->parts, answer->count);
 	status = write_answer_keep(call, answer);
 	return status == RUSD_OK ? answer_send(call, answer->parts, answer->count, answer->length, NULL)

@@ -104,7 +104,7 @@ is_simple_get(const Etcdserverpb__RangeRequest *range)
 
 /*
  * Answers a request for a single key.  This is faster than answer_keys().  Returns RUSD_AGAIN if
- * the answer is too large, or if a page was missed.
+ * the answer is too large or lacks memory, or if a page was missed.
  */
 static Status
 answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapshot *snapshot,
@@ -123,7 +123,7 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 	if (status == RUSD_OK)
 	{
 		length = range_item_length(&item, range->keys_only);
-		if (length > SMALL_ANSWER)
+		if (length > SMALL_ANSWER || !answer_has_memory(call, length))
 			return RUSD_AGAIN;
 		/* A value of several pages names them to the pager all at once, but only if it waits. */
 		if (length > PAGE_BYTES)
@@ -207,24 +207,31 @@ static Status
 begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 {
 	const Etcdserverpb__RangeRequest *range = call->request;
-	KeysAnswer *answer;
+	KeysAnswer *answer = call->state;
+	RangeSpec spec;
+	Status status;
 
 	if (is_simple_get(range))
 	{
-		Status status = answer_or_put_off(call, &shared->snapshot, view_main);
-
+		status = answer_or_put_off(call, &shared->snapshot, view_main);
 		if (status != RUSD_AGAIN)
 			return status;
 	}
-	answer = arena_zalloc(&call->arena, sizeof(*answer));
+	range_spec(range, view_main, 0, &spec);
+	if (!answer_has_memory(call, READ_MEMORY + range_memory(&spec)))
+		return answer_await_memory(call);
 	if (answer == NULL)
-		return RUSD_MEMORY_EXCEEDED;
+		answer = arena_alloc(&call->arena, sizeof(*answer));
+	if (answer == NULL)
+		return answer_await_memory(call);
+	memset(answer, 0, sizeof(*answer));
 	answer->parts[0].literal =
 		(Bytes){answer->head, header_encode(rpc_control(call->rpc), shared->snapshot.root.revision,
 											answer->head)};
 	call->state = answer;
 	answer->range.on_measured = answer_keys;
-	return measure_first(call, &answer->range, shared, view_main);
+	status = measure_first(call, &answer->range, shared, view_main);
+	return status == RUSD_MEMORY_EXCEEDED ? answer_await_memory(call) : status;
 }
 
 Status

@@ -473,6 +473,8 @@ read_txn(RpcCall *call)
 	status = snapshot_for_read(call, serializable, &shared);
 	if (status != RUSD_OK)
 		return status;
+	if (!answer_has_memory(call, READ_MEMORY))
+		return answer_await_memory(call);
 	read = arena_zalloc(&call->arena, sizeof(*read));
 	if (read == NULL)
 		return RUSD_MEMORY_EXCEEDED;

@@ -158,15 +158,21 @@ memory_take_spare(MemoryBudget *budget, size_t bytes)
 }
 
 static bool
-memory_take(MemoryBudget *budget, size_t bytes)
+memory_try_take(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
 	Limits limits = {
 		.own = memory->own_limit, .of_source = source_limit(memory), .of_all = memory->limit};
 
-	if (likely(take_within(memory, bytes, &limits)))
+	return take_within(memory, bytes, &limits);
+}
+
+static bool
+memory_take(MemoryBudget *budget, size_t bytes)
+{
+	if (likely(memory_try_take(budget, bytes)))
 		return true;
-	memory->refused++;
+	((SessionMemory *) budget)->refused++;
 	return false;
 }
 
@@ -321,7 +327,8 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 				   .give = memory_give,
 				   .reserve = &memory->reserve,
 				   .refuses_new = memory_refuses_new,
-				   .take_spare = memory_take_spare},
+				   .take_spare = memory_take_spare,
+				   .try_take = memory_try_take},
 		.reserve = {.take = memory_take_reserve, .give = memory_give_reserve},
 		.gate = {.reserve = memory_reserve, .window = NET_WINDOW_MIN},
 		.shm = shm,

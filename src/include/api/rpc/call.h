@@ -132,7 +132,10 @@ typedef enum CallList
 	LIST_CPU,
 	LIST_SHARE,
 	LIST_BACKLOG, /* the call is new, and the iteration had no work left for its first step */
-	/* The call is new, and the connection is at its limit for such calls (limiter.c). */
+	/*
+	 * The call is new, and the connection is at its limit for such calls (limiter.c).  A read may
+	 * also wait here for memory (answer.c).
+	 */
 	LIST_EXCESS_READS,
 	LIST_EXCESS_WRITES,
 	LIST_COUNT
@@ -304,12 +307,13 @@ struct RpcCall
 	Account *account;  /* Rpc.anonymous until the user is known */
 	uint32_t watches;  /* that the call has */
 	bool is_accounted; /* `account` is known */
-	bool has_queued;   /* the call has reached the head of LIST_SHARE */
+	bool has_queued;   /* the call has reached the head of LIST_SHARE or LIST_EXCESS_READS */
 	bool has_ticket;   /* raft has replied with REPLY_ADMITTED */
 
 	/* ---- the connection's limit on concurrent calls (limiter.c) ---- */
 	struct Limiter *limiter; /* NULL: the call does not count */
 	uint64_t admitted_ns;
+	uint32_t unsent_bytes; /* its part of Rpc.unsent_bytes, apart from range readers */
 
 	/* ---- what the call reads ---- */
 	bool keeps;     /* the call needs its snapshot for longer than one turn */

@@ -178,6 +178,8 @@ struct Rpc
 	bool is_cut_short;     /* this iteration has left due work for the next one */
 	uint64_t input_age_ns; /* the latest input had waited at least this long in the socket */
 	Limiter limiters[LIMITER_COUNT];
+	uint64_t unsent_bytes;    /* memory of encoded responses and range readers (answer.c) */
+	uint64_t memory_retry_ns; /* reads wait until then, because an allocation has failed */
 	WatchHub *watches;     /* NULL until there is a watch */
 	LockWaits *lock_waits; /* NULL unless a call waits for a lock */
 	Hasher *hasher;        /* NULL until there is a password to hash */
@@ -286,6 +288,8 @@ extern Limiter *limiter_of(const RpcCall *call);
 /* Returns when it admits another call, unless one ends before.  0: at once. */
 extern uint64_t limiter_due(const Rpc *rpc, const Limiter *limiter);
 extern void limiter_admit(Limiter *limiter, RpcCall *call);
+/* For an admitted call that returns to the queue.  Its time says nothing about the limit. */
+extern void limiter_leave(RpcCall *call);
 /* Call it when an admitted call is freed. */
 extern void limiter_release(const RpcCall *call);
 
@@ -565,6 +569,20 @@ extern int64_t reply_main(const Reply *reply);
 extern Status snapshot_of_answer(Rpc *rpc, const Reply *reply, SharedSnapshot **result);
 
 /* ---- answer.c ---- */
+/* What a list or a transaction may need for its reader and its response. */
+#define READ_MEMORY (2 * SMALL_ANSWER)
+
+/* May a read now produce a response that takes this much memory? */
+extern bool answer_has_memory(const RpcCall *call, uint64_t bytes);
+/*
+ * For a read that may not, or whose allocation has failed.  Its step must return the result, and
+ * runs again unless that is RUSD_MEMORY_EXCEEDED.
+ */
+extern Status answer_await_memory(RpcCall *call);
+/* Returns when the next waiting read may run.  UINT64_MAX: after answer_release_memory(). */
+extern uint64_t answer_memory_due(const Rpc *rpc);
+extern void answer_release_memory(Rpc *rpc, uint64_t bytes);
+
 /* What range_measure() has found. */
 typedef struct Measured
 {

@@ -50,7 +50,7 @@ RUSD_COUNTER(SENT_BYTES, "etcd_network_client_grpc_sent_bytes_total", "",
 RUSD_COUNTER(SNAPSHOTS_ENDED, "rusd_snapshots_ended_total", "",
 			 "Reads canceled to reclaim the pages that they pinned.")
 RUSD_COUNTER(MEMORY_WAITS, "rusd_memory_waits_total", "",
-			 "Requests delayed by flow control until --backend-memory was available.")
+			 "Requests delayed until --backend-memory was available.")
 RUSD_COUNTER(MEMORY_REFUSED, "rusd_memory_refused_total", "",
 			 "Requests rejected because --backend-memory was exhausted.")
 RUSD_COUNTER(CONNECTIONS_ABANDONED, "rusd_connections_abandoned_total", "",

@@ -32,6 +32,8 @@ struct MemoryBudget
 	bool (*refuses_new)(MemoryBudget *budget);
 	/* Like take(), but only while memory is plentiful.  NULL: there is never any to spare. */
 	bool (*take_spare)(MemoryBudget *budget, size_t bytes);
+	/* Like take(), but a failure is not counted as a refusal.  NULL: take() counts none. */
+	bool (*try_take)(MemoryBudget *budget, size_t bytes);
 };
 
 /* For memory that only saves time.  A failure is not a refused request.  `budget` may be NULL. */
@@ -46,6 +48,16 @@ static inline bool
 budget_has_spare(MemoryBudget *budget, size_t bytes)
 {
 	if (!budget_take_spare(budget, bytes))
+		return false;
+	budget->give(budget, bytes);
+	return true;
+}
+
+/* Would take() succeed now?  For a caller that can wait, so a lack does not count as a refusal. */
+static inline bool
+budget_has_space(MemoryBudget *budget, size_t bytes)
+{
+	if (!(budget->try_take != NULL ? budget->try_take : budget->take)(budget, bytes))
 		return false;
 	budget->give(budget, bytes);
 	return true;

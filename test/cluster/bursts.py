@@ -1,0 +1,55 @@
+"""Thousands of calls at once on one connection: writes share commits, and reads wait for memory.
+
+test/cluster/bursts.py
+"""
+import pytest
+
+from backpressure import TIMEOUT, all_succeed
+from cluster import STEADY_MS, Cluster
+from node import Client, noise, standing_still, wait_until
+
+pytestmark = pytest.mark.slow
+
+# The defaults of a 512 MiB container.
+SMALL = ["--backend-memory=64MiB", "--shared-buffers=64MiB", "--wal-buffers=8MiB"]
+PUTS = 2500
+
+
+@pytest.mark.parametrize("count, flags", [(1, []), (3, ["--max-dedicated-backends=0"])], ids=["dedicated", "pooled-follower"])
+def test_writes_share_a_commit(server, count, flags):
+    """While no sync returns, the leader appends the whole burst."""
+    # The server's request timeout follows the election timeout, and must cover the pause.
+    with Cluster(server, count, election_ms=3 * STEADY_MS, flags=SMALL + flags) as cluster:
+        cluster.start()
+        leader = cluster.members[cluster.wait_leader()]
+        member = next((one for one in cluster.members.values() if one is not leader), leader)
+        client = Client(member.endpoint)
+        client.put(b"first", b"")
+        before = leader.metrics()["rusd_wal_appended_bytes"]
+        with standing_still(*(pid for one in cluster.members.values() for pid in one.of_kind("walwriter"))):
+            puts = [client.begin("KV/Put", client.message("PutRequest", key=b"%04d" % i, value=noise(400)), timeout=TIMEOUT) for i in range(PUTS)]
+            wait_until(lambda: leader.metrics()["rusd_wal_appended_bytes"] >= before + 400 * PUTS, "the burst is appended")
+            assert not any(put.done() for put in puts)
+        all_succeed(puts)
+        assert client.range(b"0", b":", count_only=True).count == PUTS
+
+
+@pytest.mark.node(flags=SMALL + ["--election-timeout=%d" % (6 * STEADY_MS)])
+@pytest.mark.parametrize("kind", ["lists", "gets", "transactions"])
+def test_responses_wait(node, client, kind):
+    method, request = "KV/Range", client.message("RangeRequest", key=b"k", range_end=b"l" if kind == "lists" else b"")
+    if kind == "transactions":
+        put = client.message("RequestOp", request_put=client.message("PutRequest", key=b"other"))
+        method, request = "KV/Txn", client.message("TxnRequest", success=[put, client.message("RequestOp", request_range=request)])
+    client.put(b"k", noise(20000))
+    send, responses = client.duplex("Watch/Watch")
+    send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"watched")))
+    assert next(responses).created
+    # The backend finds the whole burst waiting.
+    with standing_still(*node.of_kind("backend")):
+        reads = [client.begin(method, request, timeout=TIMEOUT) for _ in range(1500)]
+    all_succeed(reads)
+    client.put(b"watched", b"")
+    assert next(responses).events
+    send(None)
+    responses.cancel()

@@ -170,11 +170,21 @@ class Run:
         self.asked.append(Asked(user, place, needs, begun, time.monotonic(), refused))
 
     def watch_is_refused(self, client: Client, key: bytes) -> bool:
+        import grpc
         send, answers = client.duplex("Watch/Watch")
         try:
             send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=key)))
             answer = next(answers)
-            return bool(answer.canceled)
+            if answer.canceled:
+                return True
+            # A lagging member may still cancel the watch.  It has decided by the time that it responds to a later get.
+            try:
+                client.call("KV/Range", client.message("RangeRequest", key=key), 5)
+            except grpc.RpcError as error:
+                if error.details() != DENIED:
+                    raise
+            send(client.message("WatchRequest", cancel_request=client.message("WatchCancelRequest", watch_id=answer.watch_id)))
+            return DENIED in next(later for later in answers if later.canceled).cancel_reason
         finally:
             send(None)
             answers.cancel()

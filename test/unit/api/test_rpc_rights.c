@@ -12,6 +12,7 @@
 #include "../fixtures/rpc_fixture.h"
 #include "api/auth/token.h"
 #include "auth.pb-c.h"
+#include "base/ipc/positions.h"
 #include "base/ipc/question.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
@@ -615,31 +616,146 @@ test_taken_away_elsewhere(void **state)
 	expect_lost("/etcdserverpb.Maintenance/Alarm", &alarm.base);
 }
 
-/* A member without a leader cannot judge a watch.  The stream ends, and the client goes elsewhere. */
-static void
-test_watch_without_a_leader(void **state)
+/* ---- watches on a follower ---- */
+
+static Client *
+begin_watch(const char *user, int64_t start_revision)
 {
 	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
 	Etcdserverpb__WatchRequest watch = ETCDSERVERPB__WATCH_REQUEST__INIT;
 	Client *client;
 
-	(void) state;
 	control.reads_are_local = 0;
 	set_control();
-	ask_as("reader");
+	ask_as(user);
 	create.key = data_of(bytes_of("k"));
+	create.start_revision = start_revision;
 	watch.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
 	watch.create_request = &create;
 	client = begin_stream(method_by_name("etcdserverpb.Watch", "Watch"), &watch.base);
 	pass();
+	pass();
+	return client;
+}
+
+/* Checks the stream's new messages: C is created, X cancelled, E an event and P progress. */
+static void
+expect_watch_messages(Client *client, const char *expected)
+{
+	Text seen = {0}, message = {0};
+
+	pass();
+	for (; stream_take(client, &message) == RUSD_OK; message.length = 0)
+	{
+		Etcdserverpb__WatchResponse *response =
+			etcdserverpb__watch_response__unpack(NULL, message.length, message.data);
+
+		text_add(&seen, "C", response->created);
+		text_add(&seen, "X", response->canceled);
+		text_add(&seen, "P", response->watch_id == -1 && !response->created);
+		for (size_t i = 0; i < response->n_events; i++)
+			text_add(&seen, "E", 1);
+		assert_true(!response->canceled ||
+					strstr(response->cancel_reason, status_text(RUSD_PERMISSION_DENIED)) != NULL);
+		etcdserverpb__watch_response__free_unpacked(response, NULL);
+	}
+	text_add(&seen, "", 1);
+	assert_string_equal((const char *) seen.data, expected);
+	text_free(&seen);
+	text_free(&message);
+}
+
+static void
+put_and_publish(void)
+{
+	put_with_lease("k");
+	publish();
+}
+
+static void
+test_watches_share_read_indexes(void **state)
+{
+	Client *clients[100];
+	uint32_t rounds = 0;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(clients); i++)
+	{
+		clients[i] = begin_watch("reader", i % 2 == 0 ? 0 : 1);
+		expect_watch_messages(clients[i], "C");
+	}
+	/* A change that concerns another user leaves the watches alone. */
+	change_auth(AUTH_USER_DELETE, 0, "plain", "", "");
+	put_and_publish();
+	expect_watch_messages(clients[0], "");
+	for (; answer_read_index(RUSD_OK, 0); pass())
+		rounds++;
+	assert_int_equal(rounds, 2);
+	for (size_t i = 0; i < lengthof(clients); i++)
+	{
+		expect_watch_messages(clients[i], i % 2 == 0 ? "E" : "EE");
+		call_end(clients[i]);
+	}
+}
+
+static void
+test_watch_revoked_elsewhere(void **state)
+{
+	Client *client = begin_watch("reader", 1);
+	uint64_t applied = atomic_load(&fixture->shm->positions->applied_index);
+
+	(void) state;
+	assert_true(answer_read_index(RUSD_OK, applied + 1));
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_and_publish();
+	atomic_store(&fixture->shm->positions->applied_index, applied + 1);
+	expect_watch_messages(client, "X");
+	assert_int_equal(rpc->oldest->watches, 0);
+	call_end(client);
+}
+
+static void
+test_progress_waits_for_withheld_events(void **state)
+{
+	Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Client *client = begin_watch("reader", 0);
+	uint8_t bytes[8];
+
+	(void) state;
+	put_and_publish();
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+	request.progress_request = &progress;
+	client->call.message = (Bytes){bytes, protobuf_c_message_pack(&request.base, bytes)};
+	tell_call(NET_MESSAGE, &client->call);
+	expect_watch_messages(client, "C");
+	assert_true(answer_read_index(RUSD_OK, 0));
+	expect_watch_messages(client, "EP");
+	call_end(client);
+}
+
+/* The stream ends, and the client goes elsewhere. */
+static void
+expect_watch_timeout(Client *client, const char *messages)
+{
+	put_and_publish();
 	later(rpc->request_limit_ns - 1);
-	read_stream(client);
-	assert_string_equal(client->text, "");
+	expect_watch_messages(client, messages);
 	later(1);
 	read_stream(client);
 	assert_string_equal(client->text, status_text(RUSD_TIMEOUT));
 	call_end(client);
 	give_turns();
+}
+
+static void
+test_watch_without_a_leader(void **state)
+{
+	(void) state;
+	expect_watch_timeout(begin_watch("reader", 0), "C");
+	control.leader_id = 0;
+	expect_watch_timeout(begin_watch("reader", 0), "");
 }
 
 /*
@@ -1123,6 +1239,9 @@ main(void)
 		TEST_USERS(test_revoke),
 		TEST_USERS(test_granted_elsewhere),
 		TEST_USERS(test_taken_away_elsewhere),
+		TEST_USERS(test_watches_share_read_indexes),
+		TEST_USERS(test_watch_revoked_elsewhere),
+		TEST_USERS(test_progress_waits_for_withheld_events),
 		TEST_USERS(test_watch_without_a_leader),
 		TEST_USERS(test_revoke_by_a_stranger),
 		TEST_USERS(test_leases_of_its_own_state),

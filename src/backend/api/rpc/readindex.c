@@ -45,33 +45,42 @@ want_applied(Rpc *rpc, uint64_t index)
 }
 
 Status
-read_index_reached(RpcCall *call)
+read_round_reached(Rpc *rpc, uint64_t round, uint64_t *index)
 {
-	Rpc *rpc = call->rpc;
 	ReadRounds *rounds = &rpc->reads;
 
-	if (call->read_round == 0)
+	if (*index == 0)
 	{
-		call->read_round = rounds->begun + 1;
-		call->read_index = 0;
-	}
-	if (call->read_index == 0)
-	{
-		rounds->wanted = Max(rounds->wanted, call->read_round);
-		if (rounds->answered < call->read_round)
+		rounds->wanted = Max(rounds->wanted, round);
+		if (rounds->answered < round)
 			return RUSD_AGAIN;
 		if (rounds->status != RUSD_OK)
 			return rounds->status;
-		call->read_index = rounds->index;
-		call->times.index_ns = rpc->now_ns;
+		*index = rounds->index;
 	}
-	return index_is_applied(rpc, call->read_index) ? RUSD_OK : RUSD_AGAIN;
+	return index_is_applied(rpc, *index) ? RUSD_OK : RUSD_AGAIN;
+}
+
+Status
+read_index_reached(RpcCall *call)
+{
+	Rpc *rpc = call->rpc;
+	bool had_index;
+	Status status;
+
+	if (call->read_round == 0)
+		read_index_given(call, 0);
+	had_index = call->read_index != 0;
+	status = read_round_reached(rpc, call->read_round, &call->read_index);
+	if (!had_index && call->read_index != 0)
+		call->times.index_ns = rpc->now_ns;
+	return status;
 }
 
 void
 read_index_given(RpcCall *call, uint64_t index)
 {
-	call->read_round = call->rpc->reads.begun + 1;
+	call->read_round = read_round_next(call->rpc);
 	call->read_index = index;
 }
 
@@ -109,7 +118,7 @@ read_index_begin(Rpc *rpc)
 	if (likely(rounds->wanted == 0))
 		return;
 	/* If LIST_RETRY is empty, the calls that wanted a read index have ended. */
-	if (rpc->lists[LIST_RETRY].first == NULL)
+	if (rpc->lists[LIST_RETRY].first == NULL && !rounds->has_watches)
 	{
 		want_applied(rpc, 0);
 		return;

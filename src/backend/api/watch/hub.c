@@ -49,6 +49,8 @@ list_of(Watch *watch)
 	{
 		case WATCH_ASKED:
 			return &watch->stream->hub->asked;
+		case WATCH_UNCONFIRMED:
+			return &watch->stream->hub->confirmation.watches;
 		case WATCH_WAITING:
 		case WATCH_SEARCHED:
 			return &watch->group->waiting[watch->place];
@@ -71,7 +73,8 @@ count_place(const Watch *watch, uint32_t by)
 
 	if (watch->place == WATCH_WAITING || watch->place == WATCH_SEARCHED)
 		hub->waiting[watch->place] += by;
-	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED)
+	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED &&
+		watch->place != WATCH_UNCONFIRMED)
 		hub->late += by;
 	if (unlikely(watch->place == WATCH_QUEUED))
 		hub->catch_up.queued_count += by;
@@ -762,6 +765,32 @@ is_heard(const WatchHub *hub, const Watch *watch)
 	return watch != NULL && interest_is_heard(hub->interest, watch->ticket);
 }
 
+/* The watch may now send its events, from its position on. */
+static void
+watch_hub_release(Watch *watch)
+{
+	WatchHub *hub = watch->stream->hub;
+	int64_t start = watch->position;
+
+	if (start > hub->seen)
+		watch_to_place(watch, WATCH_WAITING);
+	else if (!watch->is_catching_up)
+		watch_is_concerned(watch, start);
+	else if (catch_up_needs_admission(watch))
+	{
+		watch->since_ns = hub->rpc->now_ns;
+		hub->unsent = Min(hub->unsent, start);
+		watch_to_place(watch, WATCH_QUEUED);
+	}
+	else
+		/*
+		 * If the watch wants to start at a compacted revision, it must be cancelled (WATCH-23).
+		 * Its position is set to 0 then.  That is below every compacted revision, so the first read
+		 * cancels the watch.
+		 */
+		watch_is_concerned(watch, start < hub->compacted ? 0 : start);
+}
+
 /*
  * hub->seen was read after the applier had begun to look for changes in the range of the watch.  So
  * the applier reports every change above hub->seen.  The watch finds the changes up to hub->seen in
@@ -780,23 +809,40 @@ watch_hub_begin(Watch *watch)
 		stream->tick_ns = hub->rpc->now_ns + stream->period_ns;
 	hub->tick_ns = Min(hub->tick_ns, stream->tick_ns);
 	watch->is_catching_up = start != 0 && start <= hub->seen;
-	watch->position = start;
-	if (!watch->is_catching_up)
-		watch_to_place(watch, WATCH_WAITING);
-	else if (catch_up_needs_admission(watch))
-	{
-		watch->since_ns = hub->rpc->now_ns;
-		hub->unsent = Min(hub->unsent, start);
-		watch_to_place(watch, WATCH_QUEUED);
-	}
+	watch->position = start != 0 ? start : hub->seen + 1;
+	if (watch->wish.unconfirmed_mark == 0)
+		watch_hub_release(watch);
 	else
-		/*
-		 * If the watch wants to start at a compacted revision, it must be cancelled (WATCH-23).
-		 * Its position is set to 0 then.  That is below every compacted revision, so the first read
-		 * cancels the watch.
-		 */
-		watch_is_concerned(watch, start < hub->compacted ? 0 : start);
+	{
+		confirm_begin(watch);
+		hub->unsent = Min(hub->unsent, watch->position);
+		watch_to_place(watch, WATCH_UNCONFIRMED);
+	}
 	watch_stream_wake(stream, 0);
+}
+
+/* Returns how many watches have left the place UNCONFIRMED. */
+static uint32_t
+settle_unconfirmed(WatchHub *hub)
+{
+	uint32_t settled = 0;
+	Status verdict;
+
+	for (Watch *watch; (watch = confirm_next(hub, &verdict)) != NULL; settled++)
+	{
+		WatchStream *stream = watch->stream;
+
+		watch->denied = verdict;
+		if (verdict == RUSD_OK)
+			watch_hub_release(watch);
+		else
+			watch_to_place(watch, WATCH_DUE);
+		/* Without a verdict the stream ends, so that the client tries another member. */
+		if (verdict != RUSD_OK && !judge_is_refusal(verdict) && stream->call->ending == RUSD_OK)
+			stream->call->ending = verdict;
+		watch_stream_wake(stream, 0);
+	}
+	return settled;
 }
 
 /*
@@ -865,6 +911,7 @@ watches_turn(Rpc *rpc)
 	watch_hub_look(hub);
 	for (uint32_t i = 0; i < heard && !hub->is_behind; i++)
 		watch_hub_begin(hub->asked.first);
+	heard += settle_unconfirmed(hub);
 	catch_up_begin_turn(hub);
 	if (unlikely(hub->catch_up.queued.first != NULL))
 		admit_queued(hub, heard);
@@ -919,6 +966,7 @@ watches_rest(Rpc *rpc)
 	{
 		hub->unsent_ns = rpc->now_ns;
 		hub->unsent = oldest_of(&hub->behind, oldest_of(&hub->catch_up.queued, INT64_MAX));
+		hub->unsent = oldest_of(&hub->confirmation.watches, hub->unsent);
 		for (const WatchStream *stream = hub->streams; stream != NULL; stream = stream->next)
 			hub->unsent = oldest_of(&stream->due, hub->unsent);
 		hub->has_moved = false;

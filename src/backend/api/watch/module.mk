@@ -1,4 +1,5 @@
 SERVER_OBJS += src/backend/api/watch/catchup.o
+SERVER_OBJS += src/backend/api/watch/confirm.o
 SERVER_OBJS += src/backend/api/watch/hub.o
 SERVER_OBJS += src/backend/api/watch/plan.o
 SERVER_OBJS += src/backend/api/watch/stream.o

@@ -583,6 +583,25 @@ next_due(WatchStream *stream)
 	return watch;
 }
 
+/* Cancels a watch whose permission was revoked before its request arrived. */
+static Status
+give_denial(Watch *watch, const Output *out)
+{
+	WatchStream *stream = watch->stream;
+	const Head head = {.id = watch->wish.id,
+					   .revision = stream->hub->seen,
+					   .canceled = true,
+					   .denied = watch->denied};
+	Status status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
+
+	if (status != RUSD_OK)
+		return status;
+	stream->hub->rpc->tell_of_watch(stream->call, watch->wish.key, watch->wish.range_end,
+									status_grpc_code(watch->denied));
+	watch_end(watch);
+	return RUSD_OK;
+}
+
 static Status
 next_events(WatchStream *stream, const Output *out)
 {
@@ -596,6 +615,8 @@ next_events(WatchStream *stream, const Output *out)
 
 		if (watch == NULL)
 			break;
+		if (unlikely(watch->denied != RUSD_OK))
+			return give_denial(watch, out);
 		status = snapshot_current(rpc, &shared);
 		if (status == RUSD_AGAIN)
 		{
@@ -646,13 +667,25 @@ watch_progress_is_known(const WatchStream *stream)
 	return true;
 }
 
+/* Might an unconfirmed watch have events that a notification of progress would pass over? */
+static bool
+withholds_events(const WatchStream *stream)
+{
+	for (const Watch *watch = stream->hub->confirmation.watches.first; watch != NULL;
+		 watch = watch->next)
+		if (watch->stream == stream && watch->position <= stream->hub->seen)
+			return true;
+	return false;
+}
+
 static Status
 next_progress(WatchStream *stream, const Output *out)
 {
 	const Head head = {.id = -1, .revision = stream->hub->seen};
 	Status status = RUSD_AGAIN;
 
-	if (stream->progress == 0 || stream->answer_count > 0 || stream->due.first != NULL)
+	if (stream->progress == 0 || stream->answer_count > 0 || stream->due.first != NULL ||
+		withholds_events(stream))
 		return RUSD_AGAIN;
 	if (stream->hub->seen < stream->progress)
 	{

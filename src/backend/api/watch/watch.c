@@ -122,23 +122,27 @@ watch_refuse(const WatchStream *stream, const WatchWish *wish, Status permission
 }
 
 /*
- * Checks permissions and budgets.  Permissions are not checked again while the watch lives.
+ * Checks permissions and budgets.  Once confirm.c has confirmed the permissions, they are not checked
+ * again while the watch lives.  Without a leader that cannot happen, so the request waits here.
  *
  * Clients never reopen a cancelled watch, but do reopen a stream that ends with UNAVAILABLE.  So that
  * is the result of a budget that the client's previous connection may still hold.  The request first
  * waits and is checked again, which also keeps the client from retrying in a tight loop.
  */
 static Status
-watch_admit(WatchStream *stream)
+watch_admit(WatchStream *stream, WatchWish *wish)
 {
 	RpcCall *call = stream->call;
 	bool is_retry = stream->retry_ns != 0;
+	bool has_leader = rpc_control(call->rpc)->leader_id != 0;
+	bool is_local = rpc_control(call->rpc)->reads_are_local;
 	SharedSnapshot *shared;
 	Status status;
 
 	if (call->rpc->now_ns < stream->retry_ns)
 		return RUSD_AGAIN;
-	status = snapshot_in_time(call, snapshot_that_allows(call, true, &shared));
+	status = snapshot_in_time(call, snapshot_that_allows(call, !has_leader, &shared));
+	wish->unconfirmed_mark = is_local ? 0 : call->verdict.mark;
 	if (status == RUSD_OK)
 		status = budgets_admit_watch(call, is_retry);
 	if (status == RUSD_BUDGET_BUSY && !is_retry)
@@ -157,7 +161,7 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 	WatchWish wish = wish_of(request);
 	WatchAnswer answer = {.id = -1, .created = true};
 	WatchAnswer *given;
-	Status status = watch_admit(stream);
+	Status status = watch_admit(stream, &wish);
 
 	if (status != RUSD_OK && !judge_is_refusal(status) && status != RUSD_BUDGET_EXCEEDED)
 		return status;

@@ -77,6 +77,7 @@ typedef struct ReadRounds
 	uint64_t asked_ns; /* when that question was asked */
 	uint64_t index;    /* the read index of the last answer */
 	Status status;     /* RUSD_OK, or why the last answer had no read index */
+	bool has_watches;  /* unconfirmed watches wait for a round, apart from any call */
 } ReadRounds;
 
 /*
@@ -180,10 +181,10 @@ struct Rpc
 	Limiter limiters[LIMITER_COUNT];
 	uint64_t unsent_bytes;    /* memory of encoded responses and range readers (answer.c) */
 	uint64_t memory_retry_ns; /* reads wait until then, because an allocation has failed */
-	WatchHub *watches;     /* NULL until there is a watch */
-	LockWaits *lock_waits; /* NULL unless a call waits for a lock */
-	Hasher *hasher;        /* NULL until there is a password to hash */
-	Identities identities; /* the users that the client's last tokens have named (identity.c) */
+	WatchHub *watches;        /* NULL until there is a watch */
+	LockWaits *lock_waits;    /* NULL unless a call waits for a lock */
+	Hasher *hasher;           /* NULL until there is a password to hash */
+	Identities identities;    /* the users that the client's last tokens have named (identity.c) */
 	/*
 	 * These fields are for activity.c.  The arrays have an element for requests with one answer, and
 	 * one for streams.
@@ -445,6 +446,15 @@ extern void lock_wait_end(LockWait *wait);
 extern void lock_waits_resume(Rpc *rpc);
 
 /* ---- readindex.c ---- */
+/* Returns the round that a read which arrives now must wait for. */
+static inline uint64_t
+read_round_next(const Rpc *rpc)
+{
+	return rpc->reads.begun + 1;
+}
+
+/* Like read_index_reached(), without a call.  *index starts as 0, and keeps the round's result. */
+extern Status read_round_reached(Rpc *rpc, uint64_t round, uint64_t *index);
 /*
  * Returns RUSD_AGAIN if this member has not yet applied all that the read must see.  The backend is
  * woken when the member has applied it.  After any other error the call must fail.

@@ -1,0 +1,79 @@
+/*
+ * confirm.c
+ *	  Confirms the permissions of new watches with a read index that they share.
+ *
+ * Clients open watches one after the other, so each is created on local state without a round trip.
+ * That state may lack a revocation, so the watch stays UNCONFIRMED and sends nothing until a state
+ * that is as new as its request allows it too [rpc-18].
+ *
+ * src/backend/api/watch/confirm.c
+ */
+#include "rusd.h"
+
+#include "api/watch/watch.h"
+#include "storage/store/auth.h"
+
+void
+confirm_begin(Watch *watch)
+{
+	WatchHub *hub = watch->stream->hub;
+
+	watch->read_round = read_round_next(hub->rpc);
+	if (hub->confirmation.watches.first == NULL)
+		hub->confirmation = (Confirmation){.progress_ns = hub->rpc->now_ns};
+}
+
+/* Returns RUSD_OK if the applied state is new enough for the oldest watch. */
+static Status
+confirm_await_index(WatchHub *hub, const Watch *oldest)
+{
+	Confirmation *state = &hub->confirmation;
+
+	if (state->read_index == 0 || oldest->read_round > state->read_round)
+	{
+		/* The latest round that has ended serves all watches from before it. */
+		state->read_round = Max(oldest->read_round, hub->rpc->reads.answered);
+		state->read_index = 0;
+	}
+	return read_round_reached(hub->rpc, state->read_round, &state->read_index);
+}
+
+static Status
+confirm_permission(const Watch *watch)
+{
+	RpcCall *call = watch->stream->call;
+	SharedSnapshot *shared;
+	AuthState auth;
+	Status status = snapshot_current(call->rpc, &shared);
+
+	if (status == RUSD_OK)
+		status = auth_state_enforced(&shared->snapshot, &auth);
+	if (status != RUSD_OK || auth_mark(auth.revision) == watch->wish.unconfirmed_mark)
+		return status;
+	return judge_read(call, &shared->snapshot, watch->wish.key, watch->wish.range_end);
+}
+
+Watch *
+confirm_next(WatchHub *hub, Status *verdict)
+{
+	Rpc *rpc = hub->rpc;
+	Confirmation *state = &hub->confirmation;
+	Watch *oldest = state->watches.first;
+
+	rpc->reads.has_watches = oldest != NULL;
+	if (likely(oldest == NULL))
+		return NULL;
+	*verdict = confirm_await_index(hub, oldest);
+	if (*verdict == RUSD_OK)
+		*verdict = confirm_permission(oldest);
+	if (*verdict != RUSD_AGAIN)
+		state->progress_ns = rpc->now_ns;
+	else if (rpc->now_ns - state->progress_ns >= rpc->request_limit_ns)
+		*verdict = RUSD_TIMEOUT;
+	else
+	{
+		hub->due_ns = Min(hub->due_ns, rpc->now_ns + RETRY_NS);
+		return NULL;
+	}
+	return oldest;
+}

@@ -130,6 +130,40 @@ test_version_1(void **state)
 	assert_true(cgroup_limit(root, CGROUP_MILLICORES) == 2000);
 }
 
+/* The limit is on an ancestor that the container cannot see. */
+static void
+test_inherited_limit(void **state)
+{
+	(void) state;
+	write_file("/proc/self/mountinfo",
+			   "36 32 0:33 / /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n");
+	write_file("/proc/self/cgroup", "4:memory:/\n");
+	write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+	write_file("/sys/fs/cgroup/memory/memory.stat",
+			   "cache 4096\nhierarchical_memory_limit 268435456\nhierarchical_memsw_limit 1\n");
+	assert_true(cgroup_limit(root, CGROUP_MEMORY) == 268435456);
+	write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "134217728\n");
+	assert_true(cgroup_limit(root, CGROUP_MEMORY) == 134217728);
+}
+
+static void
+test_mem_total(void **state)
+{
+	uint64_t machine = proc_memory_limit(root);
+
+	(void) state;
+	write_file("/proc/meminfo", "MemTotal:\n");
+	assert_true(proc_memory_limit(root) == machine);
+	write_file("/proc/meminfo", "MemTotal: 9007199254740991 kB\n");
+	assert_true(proc_memory_limit(root) == machine);
+	write_file("/proc/meminfo", "MemTotal:         262144 kB\nMemFree:          250000 kB\n");
+	assert_true(proc_memory_limit(root) == 268435456);
+	write_file("/proc/self/mountinfo", V2);
+	write_file("/proc/self/cgroup", "0::/\n");
+	write_file("/sys/fs/cgroup/memory.max", "134217728\n");
+	assert_true(proc_memory_limit(root) == 134217728);
+}
+
 int
 main(void)
 {
@@ -138,6 +172,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_unit_in_slice, begin, end),
 		cmocka_unit_test_setup_teardown(test_container, begin, end),
 		cmocka_unit_test_setup_teardown(test_version_1, begin, end),
+		cmocka_unit_test_setup_teardown(test_inherited_limit, begin, end),
+		cmocka_unit_test_setup_teardown(test_mem_total, begin, end),
 	};
 
 	return cmocka_run_group_tests_name("cgroup", tests, NULL, NULL);

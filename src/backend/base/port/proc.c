@@ -50,7 +50,7 @@ proc_kilobytes(const char *text, const char *name)
 /*
  * Control groups are nested, and the limit of each group around the process holds for it too.  So
  * this reads all of them, up to the root of the mount.  A container cannot see the groups beyond
- * that.
+ * that, but version 1 reports their memory limit.
  */
 
 typedef struct Controller
@@ -61,12 +61,15 @@ typedef struct Controller
 	/* A limit on time has a period.  It follows in the same file in version 2, and stands here in version 1. */
 	const char *period_v1;
 	const char *throttle; /* a second limit in version 2, or NULL */
+	/* A line of memory.stat in version 1 that also covers invisible ancestors, or NULL. */
+	const char *inherited_v1;
 } Controller;
 
 static const Controller controllers[] = {
-	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL, "memory.high"},
-	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL, NULL},
-	[CGROUP_MILLICORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us", NULL},
+	[CGROUP_MEMORY] = {"memory", "memory.max", "memory.limit_in_bytes", NULL, "memory.high",
+					   "hierarchical_memory_limit "},
+	[CGROUP_PIDS] = {"pids", "pids.max", "pids.max", NULL, NULL, NULL},
+	[CGROUP_MILLICORES] = {"cpu", "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us", NULL, NULL},
 };
 
 /* One line of /proc/self/mountinfo. */
@@ -152,6 +155,22 @@ read_numbers(FILE *file, long long *first, long long *second)
 	return found > 0 && *first >= 0 ? found : 0;
 }
 
+/* Returns the number on the line that begins with `name`, or UINT64_MAX.  Closes the file. */
+static uint64_t
+read_named_number(FILE *file, const char *name)
+{
+	uint64_t value = UINT64_MAX;
+	char line[256];
+
+	if (file == NULL)
+		return value;
+	while (value == UINT64_MAX && fgets(line, sizeof(line), file) != NULL)
+		if (strncmp(line, name, strlen(name)) == 0)
+			value = strtoull(line + strlen(name), NULL, 10);
+	fclose(file);
+	return value;
+}
+
 static uint64_t
 read_limit(const char *root, const Mount *mount, const char *group, const Controller *controller)
 {
@@ -183,6 +202,9 @@ least_around(const char *root, const Mount *mount, char *group, const Controller
 		group = group + above;
 	else
 		group = strchr(group, '\0');
+	if (controller->inherited_v1 != NULL && strcmp(mount->type, "cgroup") == 0)
+		least = read_named_number(cgroup_open_file(root, mount->point, group, "memory.stat"),
+								  controller->inherited_v1);
 	for (;;)
 	{
 		uint64_t here = read_limit(root, mount, group, controller);
@@ -238,6 +260,21 @@ cgroup_limit(const char *root, CgroupLimit limit)
 	if (mounts != NULL)
 		fclose(mounts);
 	return least;
+}
+
+uint64_t
+proc_memory_limit(const char *root)
+{
+	long pages = sysconf(_SC_PHYS_PAGES);
+	long bytes = sysconf(_SC_PAGESIZE);
+	uint64_t machine = pages > 0 && bytes > 0 ? (uint64_t) pages * (uint64_t) bytes : 1 << 30;
+	/* LXCFS shows a container's limit here, but sysconf() still reports the host's memory. */
+	uint64_t kib = read_named_number(cgroup_open_file(root, "/proc", "", "meminfo"), "MemTotal:");
+	uint64_t allowed = cgroup_limit(root, CGROUP_MEMORY);
+
+	if (kib > 0 && kib < machine / 1024)
+		machine = kib * 1024;
+	return Min(machine, allowed);
 }
 
 /* ==== constants that all processes share ==== */

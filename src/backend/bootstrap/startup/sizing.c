@@ -128,16 +128,15 @@ sizing_segment_bytes(void)
 	return round_up_to_power((uint64_t) config.wal_segment_size);
 }
 
-/* Returns the memory of the machine, or of its control group if that has less. */
+/* The limit is read once, so that all sizes agree even if it changes meanwhile. */
 static uint64_t
 usable_memory(void)
 {
-	long pages = sysconf(_SC_PHYS_PAGES);
-	long bytes = sysconf(_SC_PAGESIZE);
-	uint64_t machine = pages > 0 && bytes > 0 ? (uint64_t) pages * (uint64_t) bytes : 1024 * MIB;
-	uint64_t allowed = cgroup_limit("", CGROUP_MEMORY);
+	static uint64_t memory;
 
-	return Min(machine, allowed);
+	if (memory == 0)
+		memory = proc_memory_limit("");
+	return memory;
 }
 
 /*

@@ -32,6 +32,8 @@ typedef enum CgroupLimit
  * none.  `root` is the directory that contains /proc and /sys.  It is "" except in tests.
  */
 extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
+/* Returns the lowest of physical memory, MemTotal and the cgroup's limit, in bytes. */
+extern uint64_t proc_memory_limit(const char *root);
 
 /* Returns the CPU time that this process may use, in 1/1000 of a core. */
 extern uint32_t proc_millicores(void);

@@ -173,17 +173,40 @@ frames_with_pages(const Shm *shm)
 	return given - Min(given, vacated);
 }
 
+uint64_t
+frames_allowed(const Shm *shm)
+{
+	uint64_t allowed = atomic_load_explicit(&shm->requests->buffers_allowed, memory_order_relaxed);
+
+	return allowed != 0 ? Min(shm->layout.buffer_count, allowed) : shm->layout.buffer_count;
+}
+
+static uint64_t
+reserved_of(const Shm *shm, uint64_t buffers)
+{
+	return buffers < shm->layout.buffer_count ? Min(shm->layout.entry_count, buffers / 2)
+											  : shm->layout.entry_count;
+}
+
+uint64_t
+frames_reserved(const Shm *shm)
+{
+	return reserved_of(shm, frames_allowed(shm));
+}
+
 bool
 frames_are_limited(const Shm *shm)
 {
-	return shm->layout.buffer_count < shm->layout.frame_count;
+	return frames_allowed(shm) < shm->layout.frame_count;
 }
 
 uint64_t
 frames_most(const Shm *shm)
 {
-	return frames_are_limited(shm) ? shm->layout.buffer_count - shm->layout.entry_count
-								   : UINT64_MAX;
+	/* Read once, because another process may change it. */
+	uint64_t buffers = frames_allowed(shm);
+
+	return buffers < shm->layout.frame_count ? buffers - reserved_of(shm, buffers) : UINT64_MAX;
 }
 
 uint64_t
@@ -199,7 +222,7 @@ frames_kept(const Shm *shm)
 {
 	uint64_t kept = atomic_load_explicit(&shm->positions->frames_kept, memory_order_relaxed);
 
-	return frames_are_limited(shm) ? Min(kept, shm->layout.buffer_count) : UINT64_MAX;
+	return frames_are_limited(shm) ? Min(kept, frames_allowed(shm)) : UINT64_MAX;
 }
 
 bool
@@ -214,7 +237,7 @@ frames_are_full(const Shm *shm)
 	bool stuck = atomic_load_explicit(&shm->requests->frames_stuck, memory_order_relaxed) != 0;
 
 	return frames_are_limited(shm) &&
-		   frames_with_pages(shm) >= (stuck ? shm->layout.buffer_count : frames_most(shm));
+		   frames_with_pages(shm) >= (stuck ? frames_allowed(shm) : frames_most(shm));
 }
 
 /* ==== all regions ==== */

@@ -9,3 +9,4 @@ SERVER_OBJS += src/backend/bootstrap/startup/auto.o
 SERVER_OBJS += src/backend/bootstrap/startup/signs.o
 SERVER_OBJS += src/backend/bootstrap/startup/remote.o
 SERVER_OBJS += src/backend/bootstrap/startup/rlimits.o
+SERVER_OBJS += src/backend/bootstrap/startup/memorylimit.o

@@ -129,8 +129,8 @@ sizing_segment_bytes(void)
 }
 
 /* The limit is read once, so that all sizes agree even if it changes meanwhile. */
-static uint64_t
-usable_memory(void)
+uint64_t
+sizing_memory(void)
 {
 	static uint64_t memory;
 
@@ -210,6 +210,26 @@ data_bytes_limit(void)
 	return Max(normal, Min(4 * Max(in_use, data_file_bytes()), DATA_MOST));
 }
 
+bool
+sizing_buffers_are_explicit(void)
+{
+	return config.shared_buffers != 0 || config.page_cache_size != 0;
+}
+
+static uint64_t
+default_buffer_bytes(uint64_t memory)
+{
+	return Max(memory / (memory < SMALL_NODE ? 8 : 4), (uint64_t) SHARED_BUFFERS_LEAST);
+}
+
+uint64_t
+sizing_buffers_within(const ShmLayout *layout, uint64_t memory)
+{
+	return sizing_buffers_are_explicit()
+			   ? layout->buffer_count
+			   : Min(layout->buffer_count, default_buffer_bytes(memory) / PAGE_BYTES);
+}
+
 /*
  * Returns how much memory new pages may use.  The kernel's file cache needs the rest, for pages
  * that are read often.  By default this is less than all data need, so that the kernel gets memory
@@ -220,13 +240,13 @@ buffer_bytes(void)
 {
 	uint64_t asked =
 		(uint64_t) (config.shared_buffers != 0 ? config.shared_buffers : config.page_cache_size);
-	uint64_t share = usable_memory() / (usable_memory() < SMALL_NODE ? 8 : 4);
+	uint64_t share = default_buffer_bytes(sizing_memory());
 	uint64_t bytes = asked != 0 ? asked : Min(share, data_bytes_most() / 2);
 
-	if (bytes > usable_memory())
+	if (bytes > sizing_memory())
 		log_warn("--shared-buffers exceeds this node's memory limit",
 				 LOG_UNSIGNED("shared-buffers-bytes", bytes),
-				 LOG_UNSIGNED("memory-bytes", usable_memory()));
+				 LOG_UNSIGNED("memory-bytes", sizing_memory()));
 	return Max(bytes, (uint64_t) SHARED_BUFFERS_LEAST);
 }
 
@@ -310,7 +330,7 @@ backend_memory(void)
 
 	if (config_is_set("backend-memory"))
 		return bytes;
-	return Max(Min(bytes, usable_memory() / 8), 8 * (uint64_t) config_message_max());
+	return Max(Min(bytes, sizing_memory() / 8), 8 * (uint64_t) config_message_max());
 }
 
 static uint64_t
@@ -320,7 +340,7 @@ wal_buffer_bytes(void)
 
 	if (config_is_set("wal-buffers"))
 		return raised("wal-buffers", bytes, least_log_bytes());
-	return Max(usable_memory() < SMALL_NODE ? bytes / 2 : bytes, least_log_bytes());
+	return Max(sizing_memory() < SMALL_NODE ? bytes / 2 : bytes, least_log_bytes());
 }
 
 static uint64_t
@@ -353,7 +373,7 @@ bound_bytes(const ShmLayout *layout)
 static uint32_t
 sizing_connections(ShmLayout *layout)
 {
-	uint64_t memory = usable_memory();
+	uint64_t memory = sizing_memory();
 	bool is_explicit = config_is_set("max-connections");
 	BackendLimits limits = {.connections = (uint64_t) config.max_connections,
 							.dedicated = (uint64_t) config.max_dedicated_backends,
@@ -394,7 +414,7 @@ bool
 sizing_layout(ShmLayout *layout)
 {
 	uint64_t buffers = buffer_bytes();
-	uint64_t others = usable_memory() - Min(usable_memory() / 2, buffers);
+	uint64_t others = sizing_memory() - Min(sizing_memory() / 2, buffers);
 	uint32_t connections;
 
 	layout->frame_count = data_bytes_limit() / PAGE_BYTES;
@@ -405,7 +425,7 @@ sizing_layout(ShmLayout *layout)
 	 * memory that is left, because other files need the cache, too.
 	 */
 	layout->cached_count = Max(others / 2 / PAGE_BYTES, 1);
-	layout->retained_bytes = usable_memory() / RETAINED_DIVISOR;
+	layout->retained_bytes = sizing_memory() / RETAINED_DIVISOR;
 	layout->wal_buffer_bytes = wal_buffer_bytes();
 	layout->backend_memory = backend_memory();
 	layout->link_slots = LINK_SLOTS;
@@ -422,15 +442,23 @@ sizing_layout(ShmLayout *layout)
 }
 
 void
-sizing_log_bound(const ShmLayout *layout)
+sizing_warn_of_excess(const ShmLayout *layout, uint64_t memory)
 {
-	uint64_t bound = bound_bytes(layout), memory = usable_memory();
-	uint64_t fixed = connection_bytes() + memory_costs().backend + 2 * TABLES_LEAST;
+	uint64_t bound = bound_bytes(layout);
 
 	if (bound > memory)
 		log_warn("this configuration can exceed the memory limit: raise the limit, or lower "
 				 "--max-connections, --shared-buffers, --backend-memory or --max-request-bytes",
 				 LOG_UNSIGNED("excess-bytes", bound - memory));
+}
+
+void
+sizing_log_bound(const ShmLayout *layout)
+{
+	uint64_t bound = bound_bytes(layout), memory = sizing_memory();
+	uint64_t fixed = connection_bytes() + memory_costs().backend + 2 * TABLES_LEAST;
+
+	sizing_warn_of_excess(layout, memory);
 	log_info("maximum memory use of this configuration", LOG_UNSIGNED("bound-bytes", bound),
 			 LOG_UNSIGNED("memory-bytes", memory),
 			 LOG_UNSIGNED("shared-bytes", shared_bytes(layout)),

@@ -99,7 +99,6 @@ applier_main(void)
 	int64_t quota = config_quota() == UINT64_MAX ? -1 : (int64_t) config_quota();
 	Applier *applier;
 	Told told = {.removed = false};
-	uint64_t tables;
 	Status status;
 
 	/* A write needs one leaf.  What lies around it in the file would only displace other pages. */
@@ -110,7 +109,6 @@ applier_main(void)
 		log_stop("could not open the store", LOG_TEXT("error", status_text(status)));
 	if (config_gate("CompactHashCheck"))
 		whole_hash_most_bytes = UINT64_MAX;
-	tables = TABLES_MOST + my_shm->layout.buffer_count * TABLES_FOR_BUFFER;
 	for (;;)
 	{
 		latch_reset(my_latch);
@@ -127,7 +125,7 @@ applier_main(void)
 			log_stop("the applier cannot continue", LOG_TEXT("error", status_text(status)));
 		if (stop_requested)
 			break;
-		page_trim_tables(my_shm, tables);
+		page_trim_tables(my_shm, TABLES_MOST + frames_allowed(my_shm) * TABLES_FOR_BUFFER);
 		(void) latch_wait(my_latch,
 						  atomic_load(&my_shm->positions->applier_hibernates) ? HIBERNATING_TICK_MS
 																			  : TICK_MS,

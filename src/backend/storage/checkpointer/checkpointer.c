@@ -55,7 +55,8 @@ checkpointer_show_work(const Checkpointer *checkpointer)
 }
 
 static void
-checkpointer_work(Checkpointer *checkpointer, Scrubber *scrubber)
+checkpointer_work(Checkpointer *checkpointer, Scrubber *scrubber,
+				  FollowMemoryLimit *follow_memory_limit)
 {
 	/*
 	 * The number of the durable root at the latest warning, plus 1, or 0 if there was no warning.
@@ -67,6 +68,7 @@ checkpointer_work(Checkpointer *checkpointer, Scrubber *scrubber)
 	do
 	{
 		latch_reset(my_latch);
+		follow_memory_limit(my_shm);
 		checkpointer_check_file(checkpointer);
 		if (scrubber_step(scrubber) != RUSD_OK)
 			log_stop("could not rewrite a corrupt page: stopping because the contents of the disk "
@@ -113,7 +115,7 @@ checkpointer_sleep_ms(const Checkpointer *checkpointer, const Scrubber *scrubber
 }
 
 does_not_return void
-checkpointer_main(void)
+checkpointer_main(FollowMemoryLimit *follow_memory_limit)
 {
 	Checkpointer *checkpointer;
 	Scrubber *scrubber;
@@ -136,7 +138,7 @@ checkpointer_main(void)
 			break;
 		/* The disk may have got more room, or less. */
 		checkpointer_limit_log(checkpointer, log_bytes());
-		checkpointer_work(checkpointer, scrubber);
+		checkpointer_work(checkpointer, scrubber, follow_memory_limit);
 		xfs_step(&xfs, my_fs, clock_os.monotonic_ns(&clock_os));
 		(void) latch_wait(my_latch, checkpointer_sleep_ms(checkpointer, scrubber),
 						  WAIT_EVENT_CHECKPOINTER_MAIN);

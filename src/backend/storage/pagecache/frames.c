@@ -262,7 +262,7 @@ pool_allocate_frame(FramePool *pool, uint64_t page, bool together)
 	if (atomic_load_explicit(mapping, memory_order_relaxed) != 0)
 		return;
 	/* Beyond the buffer size, no cold frame is faulted in while a warm one is free. */
-	if (unlikely(pool->filled >= pool->shm->layout.buffer_count))
+	if (unlikely(pool->filled >= frames_allowed(pool->shm)))
 	{
 		release_held_frames(pool);
 		together = false;

@@ -215,6 +215,6 @@ pace_update_frames_kept(Checkpointer *checkpointer, uint64_t now)
 	}
 	atomic_store_explicit(&shm->positions->frames_kept,
 						  Max(KEPT_FACTOR * Max(pace->last_taken, taken - pace->taken),
-							  shm->layout.buffer_count / KEPT_LEAST_PART),
+							  frames_allowed(shm) / KEPT_LEAST_PART),
 						  memory_order_relaxed);
 }

@@ -297,8 +297,7 @@ begin_window(Checkpointer *checkpointer, uint64_t now)
 	Release *release = &checkpointer->release;
 	uint64_t kept =
 		still_holds(checkpointer->shm, &release->slow) ? pinned_below(&release->slow) : 0;
-	uint64_t leaving_max =
-		Max(checkpointer->shm->layout.buffer_count / LEAVING_DIVISOR, LEAVING_MIN);
+	uint64_t leaving_max = Max(frames_allowed(checkpointer->shm) / LEAVING_DIVISOR, LEAVING_MIN);
 	uint64_t last = Min(release->end + WINDOW_PAGES, pages_end(checkpointer));
 
 	if (release->end == 0)
@@ -402,7 +401,7 @@ release_needs_checkpoint(const Checkpointer *checkpointer)
 	const Shm *shm = checkpointer->shm;
 	uint64_t taken = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
 	/* If readers hold the rest, the checkpoint must come before the reserved frames are used up. */
-	uint64_t enough = Min(shm->layout.buffer_count / 16, shm->layout.entry_count / 2);
+	uint64_t enough = Min(frames_allowed(shm) / 16, frames_reserved(shm) / 2);
 
 	return frames_are_many(shm) && nothing_is_left(checkpointer) &&
 		   taken - checkpointer->release.taken >= enough;
@@ -476,8 +475,7 @@ needs_eviction(const Checkpointer *checkpointer)
 	/* Their memory can be released only after their neighbours' pages are evicted. */
 	uint64_t stranded =
 		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
-	uint64_t threshold =
-		Max(filled - filled / WARM_DIVISOR, shm->layout.buffer_count / KEPT_LEAST_PART);
+	uint64_t threshold = Max(filled - filled / WARM_DIVISOR, frames_allowed(shm) / KEPT_LEAST_PART);
 
 	return frames_are_many(shm) || needed + stranded > frames_kept(shm) ||
 		   (needed > threshold && frames_are_limited(shm) && !shm_disk_is_full(shm) &&

@@ -107,6 +107,8 @@ typedef struct ShmRequests
 	_Atomic uint32_t room_wanted;
 	/* The reason why the checkpointer cannot free frames that take up much memory (FramesStuck). */
 	_Atomic uint32_t frames_stuck;
+	/* Written by the checkpointer.  The buffers that fit the current memory limit; 0: all. */
+	_Atomic uint64_t buffers_allowed;
 	/* An order of the postmaster to raft.  1: make another member the leader.  2: stop. */
 	cache_aligned _Atomic uint32_t stop_wanted;
 	/* Written by the postmaster.  1 once it has delayed a shutdown for --shutdown-quorum-wait. */

@@ -194,9 +194,15 @@ extern Status shm_restrict_sender(Shm *shm, uint32_t slot);
 extern Status shm_restrict_collector(Shm *shm, uint32_t slot);
 
 /*
- * At most buffer_count frames should have memory.  While frames_are_many() returns true, the
+ * The current size of the shared buffers, and the part of it that is reserved for one entry.  They
+ * are buffer_count and entry_count, unless memory has become short (startup/memorylimit.h).
+ */
+extern uint64_t frames_allowed(const Shm *shm);
+extern uint64_t frames_reserved(const Shm *shm);
+/*
+ * At most frames_allowed() should have memory.  While frames_are_many() returns true, the
  * checkpointer lets pages leave.  While frames_are_full() returns true, the applier begins no
- * further entry, because entry_count frames are reserved for the entry that it is applying.  If the
+ * further entry, because frames_reserved() are for the entry that it is applying.  If the
  * checkpointer finds no page that may leave, further entries may use the reserved frames, too.
  */
 extern uint64_t frames_with_memory(const Shm *shm);

@@ -37,5 +37,12 @@ extern uint32_t sizing_backends(ShmLayout *layout, const BackendLimits *limits);
 extern uint64_t sizing_segment_bytes(void);
 /* Logs how much memory this configuration can use at most. */
 extern void sizing_log_bound(const ShmLayout *layout);
+/* Warns if that is more than `memory` bytes. */
+extern void sizing_warn_of_excess(const ShmLayout *layout, uint64_t memory);
+/* Returns the memory limit at startup, in bytes. */
+extern uint64_t sizing_memory(void);
+extern bool sizing_buffers_are_explicit(void);
+/* Returns how many of the layout's buffers a node with this memory limit may use. */
+extern uint64_t sizing_buffers_within(const ShmLayout *layout, uint64_t memory);
 
 #endif /* STARTUP_SIZING_H */

@@ -7,9 +7,13 @@
 #ifndef CHECKPOINTER_H
 #define CHECKPOINTER_H
 
+#include "base/ipc/shmem.h"
 #include "base/port/fs.h"
 
-does_not_return extern void checkpointer_main(void);
+/* Updates ShmRequests.buffers_allowed.  It is passed in, because it is of a higher layer. */
+typedef void FollowMemoryLimit(Shm *shm);
+
+does_not_return extern void checkpointer_main(FollowMemoryLimit *follow_memory_limit);
 
 typedef struct XfsState
 {

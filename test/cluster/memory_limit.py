@@ -4,7 +4,9 @@ test/cluster/memory_limit.py
 """
 import contextlib
 import json
+import os
 import pathlib
+import signal
 import subprocess
 
 import pytest
@@ -29,6 +31,7 @@ class Contained(Node):
         self.proc = pathlib.Path(directory, "proc")
         self.proc.mkdir()
         self.show_memory(memory)
+        self.show_oom_kills(1)
         super().__init__(program, [*FLAGS, *flags])
 
     def show(self, name, text):
@@ -39,6 +42,10 @@ class Contained(Node):
 
     def show_memory(self, size):
         self.show("meminfo", "MemTotal: %12d kB\n" % (size >> 10))
+
+    def show_oom_kills(self, count):
+        """A real OOM kill would also be seen by the servers of other tests."""
+        self.show("vmstat", "oom_kill %d\n" % count)
 
     def argv(self):
         script = 'for file in "$0"/*; do mount --bind "$file" "/proc/${file##*/}" || exit; done; exec "$@"'
@@ -108,3 +115,54 @@ def test_explicit_buffers_ignore_a_lowered_limit(program, directory):
         assert wait_for_limit(node, 256 * MIB) == 256 * MIB
         node.tells("this configuration can exceed the memory limit", "the server warns")
         assert write(node, 1) >= KEYS * MIB
+
+
+def kill_applier(node):
+    starts = len(lines(node, "recovered the WAL"))
+    os.kill(node.of_kind("applier")[0], signal.SIGKILL)
+    wait_until(lambda: len(lines(node, "recovered the WAL")) > starts, "the node recovers")
+    node.wait_ready()
+
+
+def kill_postmaster(node):
+    node.stop(signal.SIGKILL)
+    node.start()
+
+
+@pytest.mark.parametrize("kill, flags", [(kill_applier, ["--shared-buffers=256MiB"]), (kill_postmaster, [])])
+def test_replay_after_an_oom_kill(program, directory, kill, flags):
+    """[start-10] The replay is small and saves its progress.  Afterwards the buffers have their size again."""
+    with Contained(program, directory, 1024 * MIB, flags) as node:
+        assert write(node, 1) >= KEYS * MIB
+        node.show_oom_kills(2)
+        kill(node)
+        assert has_all(node, 1) and buffers(node) <= 32 * MIB
+        wait_until(lambda: node.metrics()["rusd_checkpoint_root"] > 1, "the replay has caused a checkpoint")
+        assert write(node, 2) >= KEYS * MIB
+        kill_postmaster(node)
+        assert lines(node, "recovered the WAL")[-1]["checkpoint-index"] > lines(node, "recovered the WAL")[-2]["checkpoint-index"]
+
+
+def test_other_deaths_of_the_postmaster_replay_at_full_speed(program, directory):
+    with Contained(program, directory, 1024 * MIB) as node:
+        try:
+            os.setxattr(node.logfile, "user.probe", b"")
+        except OSError:
+            pytest.skip("needs extended attributes")
+        write(node, 1)
+        kill_postmaster(node)
+        assert has_all(node, 1) and buffers(node) >= KEYS * MIB
+
+
+@pytest.mark.parametrize("is_oom", [True, False])
+def test_default_buffers_stay_small_after_an_oom_kill(program, directory, is_oom):
+    with Contained(program, directory, 1024 * MIB) as node:
+        write(node, 1)
+        node.show_oom_kills(2 if is_oom else 1)
+        kill_applier(node)
+        assert has_all(node, 1) and buffers(node) <= 32 * MIB
+        if is_oom:
+            assert write(node, 2) <= 32 * MIB
+            node.show_memory(1536 * MIB)
+            assert wait_for_limit(node, 1536 * MIB) == 256 * MIB
+        assert write(node, 3) >= KEYS * MIB

@@ -18,6 +18,7 @@
 #include "base/ipc/terminate.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
 #include "replication/reconciler/reconciler.h"
@@ -182,6 +183,8 @@ essential_ended(const Child *child, int wait_status)
 		log_error("server process exited", LOG_TEXT("kind", child_kind_name(child->kind)),
 				  LOG_INTEGER("pid", child->pid),
 				  LOG_INTEGER("exit-status", WEXITSTATUS(wait_status)));
+	if (WIFSIGNALED(wait_status) && WTERMSIG(wait_status) == SIGKILL)
+		memory_limit_note_kill(node.shm);
 	if (crash.kind == child->kind && crash.index == index && now_ns - crash.ns < CRASHES_WITHIN_NS)
 		crash.count++;
 	else

@@ -30,6 +30,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/waiting.h"
 #include "network/net/net.h"
 #include "network/sandbox/confine.h"
@@ -102,6 +103,7 @@ node_make_memory(void)
 	node.shm->fs = my_fs;
 	procinfo_publish(node.shm, getpid());
 	node_share_limits();
+	memory_limit_prepare_replay(node.shm);
 	/*
 	 * The index of the first entry that the archiver still needs.  It is 0 if the log is not
 	 * archived.
@@ -419,7 +421,7 @@ run_node(void)
 	net_prepare();
 	children_init(node.layout.slot_count - node.layout.group_count * (node.layout.group_slots - 1));
 	admission_init();
-	datadir_write_pid();
+	datadir_write_pid(memory_limit_begin());
 	signals_install(&while_waiting);
 	/*
 	 * The postmaster keeps the name and the arguments that it was started with.  People and scripts

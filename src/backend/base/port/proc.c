@@ -277,6 +277,12 @@ proc_memory_limit(const char *root)
 	return Min(machine, allowed);
 }
 
+uint64_t
+proc_oom_kills(void)
+{
+	return read_named_number(fopen("/proc/vmstat", "re"), "oom_kill ");
+}
+
 /* ==== constants that all processes share ==== */
 
 /*

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/format/entry.h"
@@ -599,8 +600,24 @@ datadir_close_in_backend(void)
 	close(lock_file);
 }
 
+/* Not a second line of the file, because scripts pass its contents to kill. */
+#define OOM_KILLS_ATTRIBUTE "user.rusd.oom_kills"
+
+bool
+datadir_has_stale_pid(uint64_t *oom_kills)
+{
+	struct stat about;
+
+	if (pid_file < 0 || fstat(pid_file, &about) != 0 || about.st_size == 0)
+		return false;
+	if (fgetxattr(pid_file, OOM_KILLS_ATTRIBUTE, oom_kills, sizeof(*oom_kills)) !=
+		sizeof(*oom_kills))
+		*oom_kills = 0;
+	return true;
+}
+
 void
-datadir_write_pid(void)
+datadir_write_pid(uint64_t oom_kills)
 {
 	char text[32];
 	int length = snprintf(text, sizeof(text), "%d\n", (int) getpid());
@@ -608,6 +625,9 @@ datadir_write_pid(void)
 	if (pid_file >= 0 &&
 		(ftruncate(pid_file, 0) != 0 || pwrite(pid_file, text, (size_t) length, 0) != length))
 		log_warn("could not write postmaster.pid", LOG_ERRNO(errno));
+	/* Without the attribute, a recovery may only be slower than necessary. */
+	if (pid_file >= 0)
+		(void) fsetxattr(pid_file, OOM_KILLS_ATTRIBUTE, &oom_kills, sizeof(oom_kills), 0);
 }
 
 /* Some network file systems do not say EEXIST of a directory that exists. */

@@ -8,6 +8,9 @@
  * The checkpointer reads the limit, because it has no sandbox, and unlike the postmaster it may
  * block, for example on LXCFS.
  *
+ * An invisible limit shows only when a process is killed.  The same replay with the same buffers
+ * would be killed again, so it gets few buffers, which also forces checkpoints [start-10].
+ *
  * src/backend/bootstrap/startup/memorylimit.c
  */
 #include "rusd.h"
@@ -21,6 +24,7 @@
 #include "base/port/clock.h"
 #include "base/port/proc.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/sizing.h"
 
@@ -33,12 +37,26 @@
 #define READ_INTERVAL_MAX_NS UINT64_C(1000000000)
 /* Smaller changes are ignored, because a balloon driver moves MemTotal all the time. */
 #define TOLERANCE_DIVISOR 64
+/* The default of a node with 256 MiB.  Half of them are reserved, so a replay fills about 16 MiB. */
+#define SMALL_BUFFERS (32 * 1024 * 1024 / SHM_FRAME_BYTES)
+
+/* The postmaster's state, which each new checkpointer inherits. */
+static struct
+{
+	uint64_t oom_count; /* proc_oom_kills() when the shared memory was created */
+	bool is_pending;    /* the next replay follows a kill */
+	/* After an OOM kill: the default buffers while the visible limit is at most `limit`, or 0. */
+	uint64_t buffers;
+	uint64_t limit;
+} kills;
 
 static bool
 exceeds(uint64_t bytes, uint64_t other)
 {
 	return bytes > other + other / TOLERANCE_DIVISOR;
 }
+
+/* ---- checkpointer ---- */
 
 static uint64_t
 cpu_time_ns(void)
@@ -56,6 +74,8 @@ apply_limit(Shm *shm, uint64_t limit, bool has_changed)
 	ShmLayout layout = shm->layout;
 
 	layout.buffer_count = sizing_buffers_within(&layout, limit);
+	if (kills.buffers != 0 && !exceeds(limit, kills.limit))
+		layout.buffer_count = Min(layout.buffer_count, kills.buffers);
 	atomic_store(&shm->requests->buffers_allowed, layout.buffer_count);
 	/* Only the applier can return the memory of free frames. */
 	latch_set(&shm->latches[PROC_APPLIER]);
@@ -88,4 +108,56 @@ memory_limit_follow(Shm *shm)
 		return;
 	applied_limit = has_changed ? limit : previous;
 	apply_limit(shm, applied_limit, has_changed);
+}
+
+/* ---- postmaster ---- */
+
+/* The kernel does not say whom it has killed, so this may be another program's kill. */
+static bool
+oom_killer_may_have_run(uint64_t earlier_count)
+{
+	uint64_t count = proc_oom_kills();
+
+	return count == UINT64_MAX || count > earlier_count;
+}
+
+/* A replay in few buffers is slow, so it should not follow every power failure. */
+uint64_t
+memory_limit_begin(void)
+{
+	uint64_t earlier_count;
+
+	kills.is_pending =
+		datadir_has_stale_pid(&earlier_count) && oom_killer_may_have_run(earlier_count);
+	return proc_oom_kills();
+}
+
+void
+memory_limit_note_kill(const Shm *shm)
+{
+	uint64_t filled = Min(frames_with_memory(shm), shm->layout.buffer_count);
+
+	kills.is_pending = true;
+	/* Otherwise the same load would fill the buffers, and cause the next kill. */
+	if (filled <= SMALL_BUFFERS || sizing_buffers_are_explicit() ||
+		!oom_killer_may_have_run(kills.oom_count))
+		return;
+	kills.buffers = Max(filled / 2, SMALL_BUFFERS);
+	kills.limit = proc_memory_limit("");
+	log_warn("a process was probably killed for memory: using fewer shared buffers until the "
+			 "memory limit is raised or rusd is restarted",
+			 LOG_UNSIGNED("max-bytes", kills.buffers * SHM_FRAME_BYTES));
+}
+
+void
+memory_limit_prepare_replay(Shm *shm)
+{
+	if (kills.is_pending && shm->layout.buffer_count > SMALL_BUFFERS)
+	{
+		atomic_store(&shm->requests->replay_buffers, SMALL_BUFFERS);
+		log_info("replaying the WAL with fewer shared buffers, because a process was killed",
+				 LOG_UNSIGNED("max-bytes", SMALL_BUFFERS * SHM_FRAME_BYTES));
+	}
+	kills.is_pending = false;
+	kills.oom_count = proc_oom_kills();
 }

@@ -219,6 +219,7 @@ replay_look(Applier *applier)
 	if (root->compaction_done < Min(root->compacted, applier->replay_compacted))
 		return;
 	applier->has_replayed = true;
+	atomic_store_explicit(&applier->shm->requests->replay_buffers, 0, memory_order_relaxed);
 	atomic_store_explicit(&applier->shm->root->old_revision,
 						  store_old_revision(applier->store, now / 1000000,
 											 (uint64_t) config.quota_history / 1000000),

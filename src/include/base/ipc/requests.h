@@ -109,6 +109,8 @@ typedef struct ShmRequests
 	_Atomic uint32_t frames_stuck;
 	/* Written by the checkpointer.  The buffers that fit the current memory limit; 0: all. */
 	_Atomic uint64_t buffers_allowed;
+	/* The buffers for a replay after a kill; 0: all.  Set at startup, cleared by the applier. */
+	_Atomic uint64_t replay_buffers;
 	/* An order of the postmaster to raft.  1: make another member the leader.  2: stop. */
 	cache_aligned _Atomic uint32_t stop_wanted;
 	/* Written by the postmaster.  1 once it has delayed a shutdown for --shutdown-quorum-wait. */

@@ -45,8 +45,13 @@ extern void datadir_close_in_backend(void);
  * failure it logs why and returns false.
  */
 extern bool datadir_keep_older_out(void);
-/* Writes the postmaster's pid into postmaster.pid. */
-extern void datadir_write_pid(void);
+/* Writes the postmaster's pid into postmaster.pid, and attaches the count of proc_oom_kills(). */
+extern void datadir_write_pid(uint64_t oom_kills);
+/*
+ * Before that: returns true if the previous postmaster has left the file behind.  *oom_kills is then
+ * its count, or 0 if that is unknown.
+ */
+extern bool datadir_has_stale_pid(uint64_t *oom_kills);
 /* Takes the lock that excludes a running node, until datadir_close().  Logs why it fails. */
 extern bool datadir_lock_pid(const char *path);
 

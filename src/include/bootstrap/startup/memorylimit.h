@@ -12,4 +12,13 @@
 /* For the checkpointer, before each step.  Rereads the limit if that is due. */
 extern void memory_limit_follow(Shm *shm);
 
+/* ---- for the postmaster ---- */
+
+/* Checks whether its predecessor was killed for memory.  Returns the count for datadir_write_pid(). */
+extern uint64_t memory_limit_begin(void);
+/* An essential process has died by SIGKILL. */
+extern void memory_limit_note_kill(const Shm *shm);
+/* Call it for each new shared memory.  After a kill, it limits the buffers of the replay. */
+extern void memory_limit_prepare_replay(Shm *shm);
+
 #endif /* STARTUP_MEMORYLIMIT_H */

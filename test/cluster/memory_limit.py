@@ -12,14 +12,20 @@ import subprocess
 import pytest
 
 from group import Group, Grouped
-from node import SLOW_WRITES, Client, Node, noise, wait_until
+from node import SLOW_WRITES, Client, Node, noise, wait_until, without
 
-pytestmark = [pytest.mark.smoke, pytest.mark.plain]
+pytestmark = [pytest.mark.slow, pytest.mark.plain]
 
 MIB = 1 << 20
 KEYS = 48       # of 1 MiB each
 # Only a lack of buffers causes a checkpoint.
 FLAGS = ["--log-level=info", SLOW_WRITES, "--checkpoint-interval=1h", "--wal-segment-size=8MiB"]
+
+
+class Limited(Grouped):
+    def argv(self):
+        """With the flag, a first start listens for an earlier cluster."""
+        return without(super().argv(), "--initial-cluster")
 
 
 class Contained(Node):
@@ -49,7 +55,7 @@ class Contained(Node):
 
     def argv(self):
         script = 'for file in "$0"/*; do mount --bind "$file" "/proc/${file##*/}" || exit; done; exec "$@"'
-        return ["unshare", "-m", "sh", "-c", script, str(self.proc), *super().argv()]
+        return ["unshare", "-m", "sh", "-c", script, str(self.proc), *without(super().argv(), "--initial-cluster")]
 
 
 def lines(node, text):
@@ -82,6 +88,7 @@ def wait_for_limit(node, size):
     return wait_until(logged, "the server sees the new limit")[0]["shared-buffers-bytes"]
 
 
+@pytest.mark.smoke
 def test_limit_only_in_meminfo(program, directory):
     with Contained(program, directory, 256 * MIB) as node:
         sizes, = lines(node, "bound-bytes")
@@ -94,7 +101,7 @@ def test_cgroup_limit_is_lowered_and_raised(program):
         if group.path is None:
             pytest.skip("needs a memory cgroup")
         group.limit(1024 * MIB)
-        with Grouped(group, program, FLAGS) as node:
+        with Limited(group, program, FLAGS) as node:
             if lines(node, "bound-bytes")[0]["memory-bytes"] < 1024 * MIB:
                 pytest.skip("the machine has too little memory")
             assert write(node, 1) >= KEYS * MIB
@@ -134,10 +141,11 @@ def test_replay_after_an_oom_kill(program, directory, kill, flags):
     """[start-10] The replay is small and saves its progress.  Afterwards the buffers have their size again."""
     with Contained(program, directory, 1024 * MIB, flags) as node:
         assert write(node, 1) >= KEYS * MIB
+        root = node.metrics()["rusd_checkpoint_root"]
         node.show_oom_kills(2)
         kill(node)
         assert has_all(node, 1) and buffers(node) <= 32 * MIB
-        wait_until(lambda: node.metrics()["rusd_checkpoint_root"] > 1, "the replay has caused a checkpoint")
+        wait_until(lambda: node.metrics()["rusd_checkpoint_root"] > root, "the replay has caused a checkpoint")
         assert write(node, 2) >= KEYS * MIB
         kill_postmaster(node)
         assert lines(node, "recovered the WAL")[-1]["checkpoint-index"] > lines(node, "recovered the WAL")[-2]["checkpoint-index"]

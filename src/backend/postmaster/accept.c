@@ -175,9 +175,15 @@ is_probe(const char *first, ssize_t length)
 }
 
 /*
- * Nothing displaces entries of QUEUE_URGENT.  So connections that may have to wait there for a handshake
- * or a relay get only half of the reserve, and further ones count as clients [pm-7].
+ * Nothing displaces entries of QUEUE_URGENT.  So connections that may have to wait there for a handshake,
+ * a relay or a slot get only half of the reserve [pm-7].
  */
+static bool
+urgent_may_wait(void)
+{
+	return queue_length(QUEUE_URGENT) < queue_capacity() / RESERVE_DIVISOR / 2;
+}
+
 static bool
 is_urgent(const Queued *entry, const ListenSocket *listen_socket)
 {
@@ -187,7 +193,7 @@ is_urgent(const Queued *entry, const ListenSocket *listen_socket)
 		   ((listen_socket->transport == TRANSPORT_PLAIN &&
 			 (listen_socket->listener != LISTENER_METRICS || node.state != NODE_RUN ||
 			  relay_is_available(TRANSPORT_PLAIN))) ||
-			queue_length(QUEUE_URGENT) < queue_capacity() / RESERVE_DIVISOR / 2);
+			urgent_may_wait());
 }
 
 /* Moves a silent connection on if it has input [pm-12].  Returns false if it is still silent. */
@@ -435,6 +441,18 @@ may_begin(const Queued *entry, HandshakeLimit *limit, uint64_t now_ns)
 	return false;
 }
 
+static bool
+waits_for_slot(const Queued *entry, uint64_t now_ns)
+{
+	const Connection connection = {.socket = entry->socket,
+								   .origin = entry->origin,
+								   .listener = listen_sockets[entry->listen_number].listener};
+
+	return node.state == NODE_RUN && connection.listener != LISTENER_PEER &&
+		   admission_must_wait(&connection, now_ns) &&
+		   (entry->list != QUEUE_URGENT || urgent_may_wait());
+}
+
 /* Serves up to `room` connections.  Returns how much of it is left. */
 static uint32_t
 serve_list(QueueList list, uint32_t room, uint64_t now_ns)
@@ -448,7 +466,7 @@ serve_list(QueueList list, uint32_t room, uint64_t now_ns)
 		Queued *entry = next;
 
 		next = queue_next(list, entry, newest_first);
-		if (!may_begin(entry, &limit, now_ns))
+		if (!may_begin(entry, &limit, now_ns) || waits_for_slot(entry, now_ns))
 			continue;
 		serve_connection(entry, now_ns);
 		room--;

@@ -16,6 +16,7 @@
 
 #include "base/ipc/area.h"
 #include "base/ipc/clientid.h"
+#include "base/ipc/reachability.h"
 #include "base/port/clock.h"
 #include "base/port/proc.h"
 #include "network/tls/contexts.h"
@@ -65,6 +66,7 @@ typedef struct Newcomer
 static Admitted *admitted; /* by slot */
 static uint32_t admitted_count[ADMIT_COUNT];
 static uint32_t *admitted_from; /* by hash of the origin */
+static uint64_t reclaim_began_ns;
 
 /* Oldest first.  Completed handshakes are removed lazily. */
 static Handshake *handshakes;
@@ -239,6 +241,39 @@ admission_check(const Connection *connection)
 		holds_fewer(connection->origin, RESERVE_LOCAL - admitted_count[ADMIT_LOCAL]))
 		return ADMIT_LOCAL;
 	return ADMIT_NONE;
+}
+
+/* [session-13] */
+bool
+admission_reclaim(uint64_t now_ns)
+{
+	static uint64_t scanned_ns; /* one pass over the accept queue needs only one scan */
+	static bool is_pending;
+
+	if (now_ns - reclaim_began_ns >= REACHABILITY_INTERVAL_NS)
+		reclaim_began_ns = now_ns;
+	else if (!is_pending || now_ns - reclaim_began_ns >= REACHABILITY_WAIT_NS)
+		return false;
+	if (scanned_ns == now_ns)
+		return is_pending;
+	scanned_ns = now_ns;
+	is_pending = false;
+	for (uint32_t slot = 0; slot < node.layout.slot_count; slot++)
+		if (admitted[slot].as != ADMIT_NONE)
+			is_pending |= reachability_request(node.shm, slot, now_ns);
+	return is_pending;
+}
+
+bool
+admission_must_wait(const Connection *connection, uint64_t now_ns)
+{
+	uint32_t limit = node.layout.connection_limit;
+
+	if (admission_check(connection) == ADMIT_NONE)
+		return admission_reclaim(now_ns);
+	/* [pm-5] The slots of the connections that have just closed are not free yet. */
+	return node.slots_dead > 0 && now_ns - reclaim_began_ns < REACHABILITY_WAIT_NS &&
+		   admitted_count[ADMIT_COMMON] + node.slots_dead >= limit + RESERVE_SPARE(limit);
 }
 
 void

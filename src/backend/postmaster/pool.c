@@ -421,7 +421,11 @@ accepting_dispatch(const Connection *connection)
 	if (admission == ADMIT_NONE)
 		accepting_refuse(connection->socket, "--max-connections reached");
 	else if (!pool_assign(connection, is_privileged, &slot))
+	{
+		/* Unreachable clients may hold the PIDs or the memory that a fork needs. */
+		(void) admission_reclaim(pool_now());
 		accepting_refuse(connection->socket, "no backend is available");
+	}
 	else
 	{
 		admission_enter(connection, admission, slot);

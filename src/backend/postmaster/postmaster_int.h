@@ -133,6 +133,13 @@ typedef enum Admission
 
 extern void admission_init(void);
 extern Admission admission_check(const Connection *connection);
+/*
+ * Makes the connections of unreachable clients close.  Returns true while some may be about to, which
+ * is for at most REACHABILITY_WAIT_NS of each REACHABILITY_INTERVAL_NS.
+ */
+extern bool admission_reclaim(uint64_t now_ns);
+/* Returns true if the connection would be refused now, but a slot may soon be reclaimed for it. */
+extern bool admission_must_wait(const Connection *connection, uint64_t now_ns);
 extern void admission_enter(const Connection *connection, Admission as, uint32_t slot);
 /* Does nothing if the slot has no client. */
 extern void admission_leave(uint32_t slot);

@@ -22,6 +22,7 @@
 #include "base/ipc/logtimes.h"
 #include "base/ipc/marks.h"
 #include "base/ipc/positions.h"
+#include "base/ipc/reachability.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/ring.h"

@@ -10,6 +10,7 @@
 
 #include "api/rpc/identity.h"
 #include "api/rpc/rpc.h"
+#include "base/ipc/reachability.h"
 #include "base/ipc/slot.h"
 #include "base/utils/units.h"
 #include "base/utils/utf8.h"
@@ -71,6 +72,20 @@ refuse_retryable(Rpc *rpc, const BudgetState *budget, BudgetLimit limit)
 	return RUSD_BUDGET_BUSY;
 }
 
+static uint64_t
+count_in_area(const BackendArea *area, uint32_t user, BudgetLimit limit)
+{
+	uint32_t users = atomic_load_explicit(&area->user_count, memory_order_acquire);
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < Min(users, CONNECTION_USERS); i++)
+		if (atomic_load_explicit(&area->users[i].user, memory_order_acquire) == user)
+			sum += limit == BUDGET_CONNECTIONS
+					   ? 1
+					   : atomic_load_explicit(&area->users[i].watches, memory_order_relaxed);
+	return sum;
+}
+
 uint64_t
 budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit)
 {
@@ -80,17 +95,23 @@ budgets_count(const Rpc *rpc, uint32_t user, BudgetLimit limit)
 
 	for (uint32_t slot = slot_next_live(shm, shm_first_backend(&shm->layout)); slot < end;
 		 slot = slot_next_live(shm, slot + 1))
-	{
-		const BackendArea *area = shm->areas[slot];
-		uint32_t users = atomic_load_explicit(&area->user_count, memory_order_acquire);
-
-		for (uint32_t i = 0; i < Min(users, CONNECTION_USERS); i++)
-			if (atomic_load_explicit(&area->users[i].user, memory_order_acquire) == user)
-				sum += limit == BUDGET_CONNECTIONS
-						   ? 1
-						   : atomic_load_explicit(&area->users[i].watches, memory_order_relaxed);
-	}
+		sum += count_in_area(shm->areas[slot], user, limit);
 	return sum;
+}
+
+/* [session-13] Returns true while a connection that holds some of the budget may be about to close. */
+static bool
+check_holders(const Rpc *rpc, uint32_t user, BudgetLimit limit)
+{
+	const Shm *shm = rpc->shm;
+	uint32_t end = shm_end_of_backends(&shm->layout);
+	bool is_pending = false;
+
+	for (uint32_t slot = slot_next_live(shm, shm_first_backend(&shm->layout)); slot < end;
+		 slot = slot_next_live(shm, slot + 1))
+		if (count_in_area(shm->areas[slot], user, limit) > 0)
+			is_pending |= reachability_request(shm, slot, rpc->now_ns);
+	return is_pending;
 }
 
 static bool
@@ -128,7 +149,14 @@ budgets_admit_connection(RpcCall *call, Bytes name)
 		read_write_budget(rpc, account, name);
 		if (account->usage == NULL && budgets_exist(rpc->shm) &&
 			is_exhausted(rpc, name, BUDGET_CONNECTIONS, &budget))
-			return refuse_retryable(rpc, &budget, BUDGET_CONNECTIONS);
+		{
+			if (check_holders(rpc, budget.user, BUDGET_CONNECTIONS) &&
+				rpc->now_ns < call->begun_ns + REACHABILITY_WAIT_NS)
+				return RUSD_AGAIN;
+			/* The last holder to be checked may have closed since the count. */
+			if (is_exhausted(rpc, name, BUDGET_CONNECTIONS, &budget))
+				return refuse_retryable(rpc, &budget, BUDGET_CONNECTIONS);
+		}
 	}
 	account_publish(rpc, account);
 	return RUSD_OK;
@@ -144,6 +172,7 @@ budgets_admit_watch(const RpcCall *call, bool is_final)
 		return RUSD_OK;
 	if (call->watches >= budget.limits[BUDGET_WATCHES])
 		return budget_refuse(call->rpc, &budget, BUDGET_WATCHES);
+	(void) check_holders(call->rpc, budget.user, BUDGET_WATCHES);
 	return is_final ? refuse_retryable(call->rpc, &budget, BUDGET_WATCHES) : RUSD_BUDGET_BUSY;
 }
 

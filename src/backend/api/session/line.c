@@ -26,9 +26,13 @@
  * An idle connection survives an outage of 4 minutes, and a dead one is closed after 5.  That is no
  * less than with etcd, whose probe interval depends on the Go version.
  */
-#define KEEPALIVE_IDLE_S 30
-#define KEEPALIVE_INTERVAL_S 30
-#define KEEPALIVE_PROBES 9
+#define KEEPALIVE_IDLE_S 15
+#define KEEPALIVE_INTERVAL_S 15
+#define KEEPALIVE_PROBES 19
+/* The first 15 s of a silence prove nothing, because no probe has been sent yet. */
+#define UNREACHABLE_SILENCE_MS ((KEEPALIVE_IDLE_S + 30) * 1000)
+/* The latest probe or retransmission may still be in flight. */
+#define UNREACHABLE_ATTEMPTS 2
 
 void
 line_set_up(Line *line, int socket)
@@ -94,4 +98,23 @@ line_has_input(const Line *line)
 	char byte;
 
 	return recv(line->socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
+/*
+ * Silence alone is not enough, because zero window probes and retransmissions back off to 2 minutes.
+ * Any acknowledgement resets tcpi_probes, but only one of new data resets tcpi_retransmits.
+ */
+bool
+line_is_unreachable(const Line *line)
+{
+	struct tcp_info info = {0};
+	uint32_t silence_ms;
+
+	/* It fails for a Unix socket. */
+	(void) getsockopt(line->socket, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+	silence_ms = Min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
+	return silence_ms >= UNREACHABLE_SILENCE_MS &&
+		   (info.tcpi_probes >= UNREACHABLE_ATTEMPTS ||
+			(info.tcpi_retransmits >= UNREACHABLE_ATTEMPTS &&
+			 info.tcpi_last_data_sent < silence_ms));
 }

@@ -5,6 +5,7 @@
  * [session-6] TCP decides when an unreachable client is gone.  A close during an outage never
  * reaches the client, which would then wait for watch events forever.  So there is no earlier
  * timeout, and no TCP_USER_TIMEOUT, which would also disconnect a client that merely does not read.
+ * The exception is a limit at which another client would be refused (ipc/reachability.h).
  *
  * src/backend/api/session/line.h
  */
@@ -38,5 +39,7 @@ extern void line_limit_input(const Line *line, uint64_t share);
 /* Call it after each read.  On a busy connection it rarely makes a system call. */
 extern LineInput line_input(Line *line, uint64_t now_ns);
 extern bool line_has_input(const Line *line);
+/* Whether TCP has gone unanswered for 30 s.  A client that does not read still answers probes. */
+extern bool line_is_unreachable(const Line *line);
 
 #endif /* SESSION_LINE_H */

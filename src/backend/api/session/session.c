@@ -29,6 +29,7 @@
 #include "base/ipc/inject.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
+#include "base/ipc/reachability.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
@@ -607,6 +608,27 @@ session_is_over(const Session *session)
 		   (session->unsent_length == 0 && !session->more && net_session_is_done(session->net));
 }
 
+/*
+ * [session-13] An allocation cannot wait for the checks, so they begin as soon as a connection needs
+ * more of the memory while that is short.
+ */
+static void
+check_memory_holders(Session *session)
+{
+	const SessionMemory *memory = &session->memory;
+	bool needs_more =
+		memory->claimed > session->claimed_before || memory->refused + memory->gate.waits > 0;
+
+	session->claimed_before = memory->claimed;
+	if (likely(!needs_more) ||
+		atomic_load_explicit(my_shm->memory_is_tight, memory_order_relaxed) == 0)
+		return;
+	for (uint32_t slot = slot_next_live(my_shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
+		 slot = slot_next_live(my_shm, slot + 1))
+		if (atomic_load_explicit(&my_shm->claims[slot].memory_taken, memory_order_relaxed) > 0)
+			(void) reachability_request(my_shm, slot, session->now_ns);
+}
+
 /* Returns when the connection's reservations need another turn. */
 static uint64_t
 tend_memory(Session *session)
@@ -665,6 +687,7 @@ serve(Session *session)
 	flush(session);
 	if (session->took)
 		client_is_active(session);
+	check_memory_holders(session);
 	memory_ns = tend_memory(session);
 	due_ns = Min(due_ns, memory_ns);
 	due_ns = Min(due_ns, front_next_due(session->rpc));
@@ -762,10 +785,34 @@ linger(Session *session)
 		session->phase = SESSION_OVER;
 }
 
+/* [session-13] A connection that is ending does not confirm, so that others wait for its end. */
+static void
+close_if_unreachable(Session *session)
+{
+	uint64_t request = reachability_pending(my_shm, my_slot);
+
+	if (likely(request == 0) || session->lost || session->phase > SESSION_SERVES)
+		return;
+	if (!line_is_unreachable(&session->line))
+	{
+		reachability_confirm(my_shm, my_slot, request);
+		return;
+	}
+	log_warn("closing the connection of an unreachable client: another client has reached a limit",
+			 LOG_TEXT("remote-addr", session->from->peer));
+	/*
+	 * This skips lingering.  Unlike a reset, the FIN is retransmitted for a while, so a client that
+	 * returns soon learns that its watches have ended.
+	 */
+	(void) shutdown(session->line.socket, SHUT_RD);
+	session->lost = true;
+}
+
 static void
 run_phases(Session *session)
 {
 	session->wanted = session->reads = 0;
+	close_if_unreachable(session);
 	if (unlikely(session->phase < SESSION_SERVES))
 		opening_turn(session);
 	if (likely(session->phase == SESSION_SERVES))

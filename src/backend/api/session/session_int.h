@@ -58,6 +58,7 @@ typedef struct Session
 	NetSession *net;
 	Rpc *rpc;
 	SessionMemory memory;
+	uint64_t claimed_before; /* memory.claimed at the end of the previous turn */
 	SessionPages pages;
 	uint32_t cores; /* how many its user may take beside others */
 	const ClockOps *clock;

@@ -753,7 +753,7 @@ extern Status list_answer(RpcCall *call, Status first);
 extern Status budget_refuse(Rpc *rpc, const BudgetState *budget, BudgetLimit limit);
 /*
  * Counts the connection for the call's user.  Returns RUSD_BUDGET_BUSY if that would exceed its
- * budget of connections.
+ * budget of connections, or RUSD_AGAIN while unreachable clients may still release some.
  */
 extern Status budgets_admit_connection(RpcCall *call, Bytes name);
 /* Returns how many watches or connections the user with this number has on this member. */

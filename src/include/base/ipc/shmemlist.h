@@ -121,6 +121,9 @@ RUSD_REGION(claims, SlotClaim, WRITE, "the process in the slot", slots * sizeof(
 			"memory and turns that backends have taken")
 RUSD_REGION(memory_is_tight, _Atomic uint32_t, WRITE, "any backend", sizeof(uint32_t),
 			"a hint that most of --backend-memory is claimed")
+RUSD_REGION(reachability, struct ReachabilityCheck, WRITE, "postmaster, any backend",
+			slots * sizeof(struct ReachabilityCheck),
+			"requests to check that a client is reachable; ipc/reachability.h")
 RUSD_REGION(cores, struct CpuAccounts, WRITE, "any backend, raft", sizeof(struct CpuAccounts),
 			"CPU time per client; ipc/cputhrottle.h")
 RUSD_REGION(proposal_marks, Marks, WRITE, "any", sizeof(Marks),

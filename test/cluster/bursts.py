@@ -36,11 +36,10 @@ def test_writes_share_a_commit(server, count, flags):
 
 @pytest.mark.node(flags=SMALL + ["--election-timeout=%d" % (6 * STEADY_MS)])
 @pytest.mark.parametrize("kind", ["lists", "gets", "transactions"])
-def test_responses_wait(node, client, kind):
+def test_reads_wait(node, client, kind):
     method, request = "KV/Range", client.message("RangeRequest", key=b"k", range_end=b"l" if kind == "lists" else b"")
     if kind == "transactions":
-        put = client.message("RequestOp", request_put=client.message("PutRequest", key=b"other"))
-        method, request = "KV/Txn", client.message("TxnRequest", success=[put, client.message("RequestOp", request_range=request)])
+        method, request = "KV/Txn", client.message("TxnRequest", success=[client.message("RequestOp", request_range=request)])
     client.put(b"k", noise(20000))
     send, responses = client.duplex("Watch/Watch")
     send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"watched")))

@@ -532,8 +532,9 @@ run_excess(Rpc *rpc, Limiter *limiter)
 
 		call_to_list(call, LIST_NONE);
 		call->has_queued = list == LIST_EXCESS_READS;
+		/* A read that has waited for memory may be a transaction, or have no deadline. */
 		if (limiter_of(call) != NULL)
-			limiter_admit(limiter, call);
+			limiter_admit(limiter_of(call), call);
 		run_step(call);
 	}
 }

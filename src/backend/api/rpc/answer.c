@@ -38,12 +38,6 @@ unsent_limit(const Rpc *rpc)
 	return Max(rpc->shm->layout.backend_memory / divisor, 4 * SMALL_ANSWER);
 }
 
-static bool
-is_far_over_limit(const Rpc *rpc)
-{
-	return unlikely(rpc->unsent_bytes >= 2 * unsent_limit(rpc));
-}
-
 uint64_t
 answer_memory_due(const Rpc *rpc)
 {
@@ -67,7 +61,7 @@ answer_has_memory(const RpcCall *call, uint64_t bytes)
 	/* Inner calls and HTTP pages have short results. */
 	if (call->method == NULL)
 		return true;
-	if (bytes <= SHORT_ANSWER && !is_far_over_limit(rpc))
+	if (bytes <= SHORT_ANSWER && likely(rpc->unsent_bytes < 2 * unsent_limit(rpc)))
 		return true;
 	if (!is_next_for_memory(call))
 		return false;
@@ -482,15 +476,6 @@ write_answer_keep(RpcCall *call, WriteAnswer *answer)
 	return status;
 }
 
-/* A write cannot wait in the queue of reads.  If memory is short, its result stays in the store. */
-static uint64_t
-write_answer_copy_max(const RpcCall *call, const WriteAnswer *answer)
-{
-	bool is_pinned = (answer->reply.flags & REPLY_PINNED) != 0;
-
-	return is_pinned && is_far_over_limit(call->rpc) ? SHORT_ANSWER : SMALL_ANSWER;
-}
-
 static Status
 write_answer_slice(RpcCall *call, WriteAnswer *answer)
 {
@@ -510,7 +495,7 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 		return status;
 	if (answer->length > LARGEST_ANSWER)
 		return RUSD_ANSWER_TOO_LARGE;
-	if (!answer->measuring.is_sliced && answer->length <= write_answer_copy_max(call, answer))
+	if (answer->length <= SMALL_ANSWER && !answer->measuring.is_sliced)
 		return answer_encode(call, &answer->snapshot, answer->parts, answer->count);
 	status = write_answer_keep(call, answer);
 	return status == RUSD_OK ? answer_send(call, answer->parts, answer->count, answer->length, NULL)

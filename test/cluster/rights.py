@@ -177,12 +177,13 @@ class Run:
             answer = next(answers)
             if answer.canceled:
                 return True
-            # A lagging member may still cancel the watch.  It has decided by the time that it responds to a later get.
-            try:
-                client.call("KV/Range", client.message("RangeRequest", key=key), 5)
-            except grpc.RpcError as error:
-                if error.details() != DENIED:
-                    raise
+            # A lagging member may still cancel the watch.  It has decided in the iteration after it has served a later get.
+            for _ in range(2):
+                try:
+                    client.call("KV/Range", client.message("RangeRequest", key=key), 5)
+                except grpc.RpcError as error:
+                    if error.details() != DENIED:
+                        raise
             send(client.message("WatchRequest", cancel_request=client.message("WatchCancelRequest", watch_id=answer.watch_id)))
             return DENIED in next(later for later in answers if later.canceled).cancel_reason
         finally:

@@ -143,6 +143,7 @@ begin_stream(const RpcMethod *method, const ProtobufCMessage *request)
 
 	client->call.method = method;
 	client->call.deadline_ns = UINT64_MAX;
+	client->call.token = call_token;
 	arena_init(&client->call.arena, &budget.budget);
 	tell_call(NET_CALL, &client->call);
 	client->message.data = malloc(protobuf_c_message_get_packed_size(request) + 1);
@@ -749,6 +750,19 @@ expect_watch_timeout(Client *client, const char *messages)
 	give_turns();
 }
 
+/* Watches that are closed before their confirmation leave no deadline to later ones. */
+static void
+test_short_watches(void **state)
+{
+	Client *earlier = begin_watch("reader", 0), *client;
+
+	(void) state;
+	later(rpc->request_limit_ns - 1);
+	client = begin_watch("reader", 0);
+	call_end(earlier);
+	expect_watch_timeout(client, "C");
+}
+
 static void
 test_watch_without_a_leader(void **state)
 {
@@ -1114,6 +1128,27 @@ sign_in(const char *user, uint64_t age_ns)
 	call_token = bytes_of(text);
 }
 
+static void
+test_watch_with_an_outdated_jwt(void **state)
+{
+	Client *client;
+
+	(void) state;
+	use_jwt();
+	sign_in("reader", 0);
+	client = begin_watch(NULL, 1);
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_ROLE_ADD, 0, "another", "", "");
+	publish();
+	assert_true(answer_read_index(RUSD_OK, 0));
+	pass();
+	read_stream(client);
+	assert_string_equal(client->text, status_text(RUSD_RIGHTS_CHANGED));
+	call_end(client);
+	config.auth_token = "simple";
+	assert_int_equal(tokens_configure(), RUSD_OK);
+}
+
 /*
  * AUTH-36, AUTH-37: after any change of users or roles an older JWT gives no access to keys.  An
  * admin remains an admin.
@@ -1242,6 +1277,7 @@ main(void)
 		TEST_USERS(test_watches_share_read_indexes),
 		TEST_USERS(test_watch_revoked_elsewhere),
 		TEST_USERS(test_progress_waits_for_withheld_events),
+		TEST_USERS(test_short_watches),
 		TEST_USERS(test_watch_without_a_leader),
 		TEST_USERS(test_revoke_by_a_stranger),
 		TEST_USERS(test_leases_of_its_own_state),
@@ -1252,6 +1288,7 @@ main(void)
 		TEST_USERS(test_candidate_with_an_old_token),
 		TEST_USERS(test_token_idles_out),
 		TEST_USERS(test_token_of_the_future),
+		TEST_USERS(test_watch_with_an_outdated_jwt),
 		TEST_USERS(test_jwt),
 		TEST_USERS(test_gateway),
 		TEST_USERS(test_certificate_without_name),

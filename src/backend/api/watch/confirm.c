@@ -16,11 +16,10 @@
 void
 confirm_begin(Watch *watch)
 {
-	WatchHub *hub = watch->stream->hub;
+	const Rpc *rpc = watch->stream->hub->rpc;
 
-	watch->read_round = read_round_next(hub->rpc);
-	if (hub->confirmation.watches.first == NULL)
-		hub->confirmation = (Confirmation){.progress_ns = hub->rpc->now_ns};
+	watch->read_round = read_round_next(rpc);
+	watch->created_ns = rpc->now_ns;
 }
 
 /* Returns RUSD_OK if the applied state is new enough for the oldest watch. */
@@ -50,15 +49,16 @@ confirm_permission(const Watch *watch)
 		status = auth_state_enforced(&shared->snapshot, &auth);
 	if (status != RUSD_OK || auth_mark(auth.revision) == watch->wish.unconfirmed_mark)
 		return status;
-	return judge_read(call, &shared->snapshot, watch->wish.key, watch->wish.range_end);
+	status = judge_read(call, &shared->snapshot, watch->wish.key, watch->wish.range_end);
+	/* Any change outdates a JWT.  Clients resume a stream with a new token, but not a cancelled watch. */
+	return status == RUSD_AUTH_OLD_REVISION ? RUSD_RIGHTS_CHANGED : status;
 }
 
 Watch *
 confirm_next(WatchHub *hub, Status *verdict)
 {
 	Rpc *rpc = hub->rpc;
-	Confirmation *state = &hub->confirmation;
-	Watch *oldest = state->watches.first;
+	Watch *oldest = hub->confirmation.watches.first;
 
 	rpc->reads.has_watches = oldest != NULL;
 	if (likely(oldest == NULL))
@@ -66,14 +66,10 @@ confirm_next(WatchHub *hub, Status *verdict)
 	*verdict = confirm_await_index(hub, oldest);
 	if (*verdict == RUSD_OK)
 		*verdict = confirm_permission(oldest);
-	if (*verdict != RUSD_AGAIN)
-		state->progress_ns = rpc->now_ns;
-	else if (rpc->now_ns - state->progress_ns >= rpc->request_limit_ns)
+	if (*verdict == RUSD_AGAIN && rpc->now_ns - oldest->created_ns >= rpc->request_limit_ns)
 		*verdict = RUSD_TIMEOUT;
-	else
-	{
-		hub->due_ns = Min(hub->due_ns, rpc->now_ns + RETRY_NS);
-		return NULL;
-	}
-	return oldest;
+	if (*verdict != RUSD_AGAIN)
+		return oldest;
+	hub->due_ns = Min(hub->due_ns, rpc->now_ns + RETRY_NS);
+	return NULL;
 }

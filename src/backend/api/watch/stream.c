@@ -583,7 +583,7 @@ next_due(WatchStream *stream)
 	return watch;
 }
 
-/* Cancels a watch whose permission was revoked before its request arrived. */
+/* Cancels a watch whose permission was revoked before it was confirmed. */
 static Status
 give_denial(Watch *watch, const Output *out)
 {

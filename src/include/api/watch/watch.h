@@ -134,6 +134,7 @@ struct Watch
 	uint64_t ticket;      /* while ASKED: the ticket from interest_add() */
 	WatchAnswer *created; /* while ASKED: the answer to the client's request, which must wait */
 	uint64_t read_round;  /* while UNCONFIRMED: the round of read indexes that it waits for */
+	uint64_t created_ns;  /* while UNCONFIRMED: since when */
 	Status denied;        /* why its confirmation has failed; it is cancelled instead of reading */
 	uint64_t since_ns;    /* when it was queued, and later when it was admitted; 0: neither */
 	TAILQ_ENTRY(Watch) running_link;
@@ -200,10 +201,9 @@ typedef struct CatchUp
 /* The watches that wait for a read index (confirm.c). */
 typedef struct Confirmation
 {
-	WatchList watches;    /* oldest first */
-	uint64_t read_round;  /* it covers the watches of this round and of earlier ones */
-	uint64_t read_index;  /* 0: not known yet */
-	uint64_t progress_ns; /* when the oldest watch became that */
+	WatchList watches;   /* oldest first */
+	uint64_t read_round; /* it covers the watches of this round and of earlier ones */
+	uint64_t read_index; /* 0: not known yet */
 } Confirmation;
 
 struct WatchHub

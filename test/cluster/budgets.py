@@ -215,7 +215,7 @@ def test_behind_a_proxy(ctl: str, server: str) -> None:
         wait_until(lambda: used("b")[0] == 1, "the old watch has ended")
         check(not next(watch("b", direct)).canceled, "the retry is refused")
 
-        # More writes than there are reply places, then more bytes than may wait.  Revisions show that the others overtake them.
+        # More writes than the budget lets be in flight, then more bytes than may wait.  Revisions show that the others overtake them.
         before = as_user("root").put(b"/k", b"").header.revision
         waiting = [as_user("a").begin("KV/Put", proxy.message("PutRequest", key=b"/a", value=b"v" * size)) for size in [1] * 300 + [200000] * 20]
         wait_until(lambda: node.metrics()['rusd_budget_refused_total{budget="writes"}'] > 0, "the queue of a is full")

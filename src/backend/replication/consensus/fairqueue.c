@@ -24,7 +24,7 @@
 
 /* About 40 puts of 1,000 bytes.  Half of that costs a heavy writer a fifth of its throughput. */
 #define QUANTUM (UINT64_C(256) * 1024)
-/* Without contention: a window of the smallest entries stays below APPLY_BACKLOG_MAX. */
+/* Without contention: WINDOW rounds of the smallest entries stay below APPLY_BACKLOG_MAX. */
 #define LONE_QUANTUM (UINT64_C(6) * 1024 * 1024)
 /* Long enough to protect clients that write only a periodic heartbeat. */
 #define CONTENTION_NS UINT64_C(60000000000)

@@ -2,8 +2,8 @@
  * requests.c
  *	  Answers to backends, and the proposals of this member until their fate is known.
  *
- * A backend may have only as many open requests as its reply ring has places.  One that exceeds
- * this limit is hostile or broken.  The limit also bounds the memory that raft needs for requests.
+ * A backend that has more than OPEN_REQUESTS_MAX requests open is hostile or broken.  The limit also
+ * bounds the memory that raft needs for requests.
  *
  * Each proposal is answered once.  If it is applied here the applier answers it.  Otherwise raft
  * answers it, as soon as it knows that the applier never will.  Until then the proposal is in one
@@ -128,10 +128,7 @@ bucket_of_request(Requests *requests, uint64_t sequence, uint32_t slot)
 	return &requests->buckets[(sequence * 31 + slot) % REQUEST_BUCKETS];
 }
 
-/*
- * The list cannot grow without limit, because each open request needs a free place for its answer
- * in the ring of its backend.
- */
+/* OPEN_REQUESTS_MAX bounds the length of the list. */
 static void
 grow_sent(Requests *requests)
 {

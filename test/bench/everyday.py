@@ -10,7 +10,6 @@ import itertools
 import json
 import os
 import random
-import shutil
 import statistics
 import subprocess
 import tempfile
@@ -24,8 +23,9 @@ from certs import RSA
 from cluster import Cluster, Member
 from group import Group
 from kubeobjects import read
-from node import PATIENCE, TOP, check, wait_until
+from node import PATIENCE, check, wait_until
 from overtls import certified
+from rival import built_client
 from sustained import written_to
 from table import Row, beside, number
 from three import TIMES
@@ -55,14 +55,6 @@ IDLE = Load("Idle, per second", 0.25)
 LOADS = (Load("200 lease updates/s", 0.35, "leases", True, rate=200), Load("100 pod updates/s", 0.33, "pods", True, rate=100),
          Load("200 gets/s", 0.28, "pods", rate=200), IDLE, HEAVY)
 CPU, SWITCHES, P99, MEMORY, DISK = COLUMNS = ("CPU time (µs)", "Context switches", "p99 (ms)", "Memory (MB)", "Disk writes (kB)")
-
-
-def built_client() -> str:
-    check(shutil.which("go"), "this part needs Go")
-    program = os.path.join(TOP, "build", "bench-go", "everyday")
-    subprocess.run(["go", "build", "-mod=readonly", "-buildvcs=false", "-o", program, "."], cwd=Path(__file__).with_name("go"),
-                   env={**os.environ, "CGO_ENABLED": "0", "GOFLAGS": ""}, check=True)
-    return program
 
 
 def objects(count: int) -> dict[str, list[dict[str, str]]]:
@@ -191,7 +183,7 @@ def everyday(args: argparse.Namespace, scale: int = 1) -> Iterator[Row]:
     seconds = max(float(os.environ.get(LENGTH) or SECONDS) / args.divide, 0.5)
     flags = ["--checkpoint-interval=%.3fs" % min(seconds * CHECKPOINT_FRACTION, CHECKPOINT_DEFAULT)] + ["--wal-segment-size=1MiB"] * is_smoke
     count = max(sized(args, scale * OBJECTS), HEAVY.clients)
-    client, stored = built_client(), objects(count)
+    client, stored = built_client("everyday", "."), objects(count)
     print(f"everyday load on {count:,} pods and {count:,} leases, per request:")
     with ExitStack() as stack:
         subjects = {}

@@ -1,4 +1,4 @@
-"""Three members of rusd or etcd with default timeouts, each on a host whose disk and peer network can be degraded.
+"""Members of rusd or etcd with default timeouts, each on a host whose disk and peer network can be degraded.
 
     with Testbed(program) as bed:           inside the namespaces of alone.py
         bed.start()
@@ -40,7 +40,7 @@ class Host(Member):
         name = "m%d" % number
         super().__init__(program, name, os.path.join(bed.directory, name), (CLIENT_PORT, PEER_PORT), PEER_PORT, bed.members, flags)
         self.address = self.peer_host = "192.0.2.%d" % (number + 1)
-        self.client_host, gateway = "198.51.100.%d" % (4 * number + 1), "198.51.100.%d" % (4 * number + 2)
+        self.client_host, self.gateway = "198.51.100.%d" % (4 * number + 1), "198.51.100.%d" % (4 * number + 2)
         self.endpoint = "%s:%d" % (self.client_host, self.client)
         self.wrapper = []       # a command that executes the server
         self.thread = concurrent.futures.ThreadPoolExecutor(1)
@@ -49,11 +49,15 @@ class Host(Member):
         self.inside(ip, "link set lo up", "address add %s/24 dev peers" % self.address, "link set peers txqueuelen 10000 up",
                     "link add clients type veth peer name %s netns %d" % (name, os.getpid()),
                     "address add %s/30 dev clients" % self.client_host, "link set clients up")
-        ip("address add %s/30 dev %s" % (gateway, name), "link set %s up" % name)
+        ip("address add %s/30 dev %s" % (self.gateway, name), "link set %s up" % name)
         self.disk = self.inside(SlowDisk)
 
     def inside(self, function: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         return self.thread.submit(function, *arguments, **named).result()
+
+    @property
+    def client_url(self) -> str:
+        return "%s://%s" % ("https" if self.tls else "http", self.endpoint)
 
     @property
     def peer_url(self) -> str:
@@ -61,7 +65,7 @@ class Host(Member):
 
     def argv(self) -> list[str]:
         return [*self.wrapper, self.program, "--name", self.name, "--data-dir", self.data,
-                "--listen-client-urls", "http://" + self.endpoint, "--advertise-client-urls", "http://" + self.endpoint,
+                "--listen-client-urls", self.client_url, "--advertise-client-urls", self.client_url,
                 "--listen-peer-urls", "%s://%s:%d" % (self.scheme, self.address, self.peer), "--initial-advertise-peer-urls", self.peer_url,
                 "--initial-cluster", ",".join("%s=%s" % (name, host.peer_url) for name, host in self.everybody.items()), *self.flags]
 
@@ -75,13 +79,13 @@ class Host(Member):
 
 
 class Testbed(Cluster):
-    def __init__(self, program: str, flags: Iterable[str] = ()) -> None:
+    def __init__(self, program: str, flags: Iterable[str] = (), count: int = 3) -> None:
         assert alone.is_inside(), "this would change the machine's network"
         # gRPC and both servers would use a proxy for any address but loopback.
         for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
             del os.environ[name]
         self.directory, self.router, self.members = tempfile.mkdtemp(prefix="rusd-testbed."), None, {}
-        self.hosts = [Host(self, number, program, flags) for number in range(3)]
+        self.hosts = [Host(self, number, program, flags) for number in range(count)]
         self.members.update((host.name, host) for host in self.hosts)
         self.wan = Wan({host.address: host.tun for host in self.hosts})
 

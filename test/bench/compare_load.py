@@ -1,0 +1,119 @@
+#!/usr/bin/python3
+"""Runs random client programs in random environments on rusd and etcd, and fails where rusd is worse.  Needs root and Go.
+
+test/bench/compare_load.py
+"""
+from __future__ import annotations
+
+import argparse
+import collections
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "lib"))
+
+import alone
+import rival
+from degraded import find_etcd
+from node import TOP, Failure, check
+from scenarios import Environment, Program, draw
+
+FACTOR = 2
+NOISE = 0.5                     # seconds that a step may take in addition, besides one commit
+RUNS, RUNS_FOR_TIME = 2, 3      # that must all have a finding
+
+Result = dict[str, Any]
+
+
+def run(server: str, traffic: str, seed: int, directory: Path) -> Result:
+    directory.mkdir(parents=True)
+    with open(directory / "run.log", "w") as log, tempfile.TemporaryDirectory(prefix="rusd-load.") as data:
+        done = subprocess.run([*alone.COMMAND, sys.executable, HERE / "trial.py", server, traffic, str(seed), directory],
+                              env=dict(os.environ, TMPDIR=data, PYTHONPATH=str(HERE.parent / "lib")), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    check(done.returncode == 0, "no result: see %s" % (directory / "run.log"))
+    return json.loads((directory / "result.json").read_text())
+
+
+def failed(result: Result, operation: str) -> int:
+    return sum(result["failures"].get(operation, {}).values())
+
+
+def described(result: Result) -> str:
+    return ", ".join([*("%s %.1f s" % step for step in result["seconds"].items()),
+                      *("%d x %s failed" % (failed(result, operation), operation) for operation in result["failures"]),
+                      *("%s: %d" % (name, result[name]) for name in ("oom_kills", "exits") if result[name])])
+
+
+def findings(ours: Result, etcd: Result, environment: Environment, program: Program) -> dict[tuple[str, str], str]:
+    """Returns descriptions, by keys that another run of the seed can match."""
+    found = {("crash", ""): ours["crashes"][0]} if ours["crashes"] else {}
+    if etcd["oom_kills"] or etcd["exits"] or "requests" not in etcd["seconds"]:
+        return found
+    found.update({(name, ""): "%d %s" % (ours[name], text) for name, text in (("oom_kills", "OOM kills"), ("exits", "members exited")) if ours[name]})
+    for operation, errors in ours["failures"].items():
+        if failed(ours, operation) > FACTOR * failed(etcd, operation):
+            texts = "; ".join("%d x %s" % (count, text) for text, count in collections.Counter(errors).most_common(3))
+            found["error", operation] = "%s failed %d times, with etcd %d times: %s" % (operation, failed(ours, operation), failed(etcd, operation), texts)
+    # Failures shorten a run.  For the time to connect after a client has vanished, trial.py has a deadline instead.
+    for step, seconds in ours["seconds"].items() if not etcd["failures"] else ():
+        if seconds > FACTOR * etcd["seconds"][step] + NOISE + environment.commit_seconds and not (step == "connect" and program.vanish):
+            found["time", step] = "%s took %.1f s, with etcd %.1f s" % (step, seconds, etcd["seconds"][step])
+    return found
+
+
+def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directory: Path) -> list[str]:
+    for number in range(1, RUNS_FOR_TIME + 1):
+        results = {name: run(server, traffic, seed, directory / ("%s-%d" % (name, number))) for name, server in servers.items()}
+        print("    " + " | ".join("%s: %s" % (name, described(result)) for name, result in results.items()), flush=True)
+        found = findings(results["rusd"], results["etcd"], *draw(seed))
+        if number == 1:
+            repeated = set(found)
+        repeated &= set(found)
+        if not repeated or (number == RUNS and any(kind != "time" for kind, _ in repeated)):
+            break
+    return [found[key] for key in sorted(repeated)]
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--first", type=int, default=random.randrange(1000000), help="the first seed (default: random)")
+    parser.add_argument("--seeds", type=int, default=20, help="number of seeds (default: %(default)s)")
+    parser.add_argument("--server", default=os.path.join(TOP, "build/gcc/rusd"), help="path of rusd")
+    parser.add_argument("--etcd", default=os.environ.get("ETCD"), help="path of etcd (default: $ETCD, or built with Go)")
+    parser.add_argument("--output", type=Path, default=Path(TOP, "build/compare-load"), help="directory for results and logs")
+    return parser.parse_args()
+
+
+def main() -> int:
+    options = parse_arguments()
+    if reason := alone.enter():
+        sys.exit(reason)
+    servers, traffic = {"rusd": options.server, "etcd": find_etcd(options.etcd)}, rival.built_client("traffic", "./traffic")
+    failures = []
+    for seed in range(options.first, options.first + options.seeds):
+        print("seed %d: %s; %s" % (seed, *draw(seed)), flush=True)
+        directory = options.output / str(seed)
+        shutil.rmtree(directory, ignore_errors=True)
+        try:
+            found = confirmed_findings(servers, traffic, seed, directory)
+        except Failure as failure:
+            found = [str(failure)]
+        for text in found:
+            print("    FAILED: " + text, flush=True)
+        failures += [seed] if found else []
+    for seed in failures:
+        print("to repeat: make compare-load FIRST=%d SEEDS=1 (logs: %s)" % (seed, options.output / str(seed)))
+    print("%d passed, %d failed" % (options.seeds - len(failures), len(failures)))
+    return int(bool(failures))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,275 @@
+// Command traffic runs the client program of one seed of "make compare-load".
+//
+//	traffic prepare|run|vanish SETTINGS
+//
+// SETTINGS is JSON. "prepare" creates the keys and users, and "run" runs the program. Both print
+// the duration and failures of each step as one line of JSON. "vanish" runs the program too, but
+// prints a line halfway through and waits to be killed.
+//
+// test/bench/go/traffic/main.go
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"path"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+)
+
+const (
+	fillSize    = 8000 // bytes per value
+	fillWriters = 50
+	runLimit    = 30 * time.Second // ends a slow run, which is then a finding about time
+)
+
+// trial.py sets these, most of them from a Program of scenarios.py.
+var settings struct {
+	Endpoint, Leader, Source        string
+	TLS                             *transport.TLSInfo
+	Users                           bool
+	Kinds, Background               []string
+	Concurrency, Rounds             int
+	Connections, Size, Keys, Fill   int
+	RequestTimeout, ConnectDeadline float64
+}
+
+var result = struct {
+	lock     sync.Mutex
+	Seconds  map[string]float64        `json:"seconds"`  // by step
+	Failures map[string]map[string]int `json:"failures"` // by operation and error
+}{Seconds: map[string]float64{}, Failures: map[string]map[string]int{}}
+
+var (
+	forever = context.Background()
+	prefix  = "/" + os.Args[1] + "/" // keeps a run clear of its vanished predecessor's locks
+	value   string
+)
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func errorOf[T any](_ T, err error) error {
+	return err
+}
+
+func noise(size int) string {
+	bytes := make([]byte, size)
+	rand.Read(bytes)
+	return string(bytes)
+}
+
+func record(operation string, err error) {
+	result.lock.Lock()
+	defer result.lock.Unlock()
+	if result.Failures[operation] == nil {
+		result.Failures[operation] = map[string]int{}
+	}
+	result.Failures[operation][err.Error()]++
+}
+
+// attempt records a failure, unless the parent context was cancelled.
+func attempt(parent context.Context, operation string, seconds float64, do func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(parent, time.Duration(seconds*float64(time.Second)))
+	defer cancel()
+	err := do(ctx)
+	if err != nil && parent.Err() == nil {
+		record(operation, err)
+	}
+	return err == nil
+}
+
+// step times concurrent workers, and returns whether all succeeded.
+func step(name string, workers int, work func(worker int) bool) bool {
+	var group sync.WaitGroup
+	var failed atomic.Bool
+	began := time.Now()
+	for worker := range workers {
+		group.Go(func() {
+			if !work(worker) {
+				failed.Store(true)
+			}
+		})
+	}
+	group.Wait()
+	result.Seconds[name] = time.Since(began).Seconds()
+	return !failed.Load()
+}
+
+// An observedStream records its end, which the client would hide by opening another.
+type observedStream struct {
+	grpc.ClientStream
+	ctx    context.Context
+	method string
+}
+
+func (s observedStream) RecvMsg(message any) error {
+	err := s.ClientStream.RecvMsg(message)
+	if err != nil && s.ctx.Err() == nil {
+		record(path.Base(s.method)+" stream", err)
+	}
+	return err
+}
+
+func observe(ctx context.Context, kind *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer,
+	options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, kind, conn, method, options...)
+	if err != nil || !kind.ClientStreams {
+		return stream, err
+	}
+	return observedStream{stream, ctx, method}, nil
+}
+
+// connect logs in unless the user is empty. A user's password is its name.
+func connect(ctx context.Context, endpoint, user string) (*clientv3.Client, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(settings.Source)}}
+	retries := backoff.DefaultConfig
+	retries.MaxDelay = 3 * time.Second // notices soon that a server accepts connections again
+	deadline, _ := ctx.Deadline()
+	config := clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: time.Until(deadline), Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{
+			grpc.WithChainStreamInterceptor(observe),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: retries, MinConnectTimeout: 20 * time.Second}),
+			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+				return dialer.DialContext(ctx, "tcp", address)
+			})}}
+	if settings.Users {
+		config.Username, config.Password = user, user
+	}
+	if settings.TLS != nil {
+		var err error
+		config.TLS, err = settings.TLS.ClientConfig()
+		check(err)
+	}
+	return clientv3.New(config)
+}
+
+func enableAuth(ctx context.Context, c *clientv3.Client) {
+	for _, name := range []string{"root", "app"} {
+		check(errorOf(c.UserAdd(ctx, name, name)))
+		check(errorOf(c.RoleAdd(ctx, name)))
+		check(errorOf(c.UserGrantRole(ctx, name, name)))
+	}
+	check(errorOf(c.RoleGrantPermission(ctx, "app", "/", "0", clientv3.PermissionType(clientv3.PermReadWrite))))
+	check(errorOf(c.AuthEnable(ctx)))
+}
+
+func prepare() {
+	ctx, cancel := context.WithTimeout(forever, 3*time.Minute)
+	defer cancel()
+	c, err := connect(ctx, settings.Leader, "")
+	check(err)
+	filler := noise(fillSize)
+	filled := settings.Fill == 0 || step("fill", fillWriters, func(worker int) bool {
+		for n := worker; n < settings.Fill/fillSize; n += fillWriters {
+			if !attempt(forever, "fill", settings.RequestTimeout, func(ctx context.Context) error {
+				return errorOf(c.Put(ctx, key("fill", n), filler))
+			}) {
+				return false
+			}
+		}
+		return true
+	})
+	if !filled {
+		return
+	}
+	for n := range settings.Keys {
+		check(errorOf(c.Put(ctx, stored(n), value)))
+	}
+	if settings.Users {
+		enableAuth(ctx, c)
+	}
+}
+
+// Every connection also carries a watch, which no load may end. The last client is the administrator.
+func connectAll() ([]*clientv3.Client, bool) {
+	clients := make([]*clientv3.Client, settings.Connections+1)
+	return clients, step("connect", len(clients), func(n int) bool {
+		return attempt(forever, "connect", settings.ConnectDeadline, func(ctx context.Context) (err error) {
+			endpoint, user := settings.Endpoint, "app"
+			if n == settings.Connections {
+				endpoint, user = settings.Leader, "root"
+			}
+			if clients[n], err = connect(ctx, endpoint, user); err != nil {
+				return err
+			}
+			if n == 0 {
+				if err = initShared(ctx, clients[n]); err != nil {
+					return err
+				}
+			}
+			return watch(ctx, clients[n], n)
+		})
+	})
+}
+
+func administer(ctx context.Context, name string, c *clientv3.Client) {
+	for n := 0; attempt(ctx, name, settings.RequestTimeout, func(ctx context.Context) error { return background[name](ctx, c, n) }); {
+		n++
+	}
+}
+
+// A worker stops at its first failure, so that timeouts do not add up.
+func run(halfway func()) {
+	clients, connected := connectAll()
+	if !connected {
+		return
+	}
+	admin := clients[settings.Connections]
+	ctx, stop := context.WithCancel(forever)
+	for _, name := range settings.Background {
+		go administer(ctx, name, admin)
+	}
+	var completed atomic.Int64
+	began := time.Now()
+	step("requests", settings.Concurrency, func(worker int) bool {
+		for round := 0; round < settings.Rounds && time.Since(began) < runLimit; round++ {
+			n, kind := round*settings.Concurrency+worker, settings.Kinds[(round+worker)%len(settings.Kinds)]
+			c := clients[n/len(settings.Kinds)%settings.Connections]
+			if !attempt(forever, kind, settings.RequestTimeout, func(ctx context.Context) error { return kinds[kind](ctx, c, n) }) {
+				return false
+			}
+			if completed.Add(1) == int64(settings.Concurrency*settings.Rounds/2) {
+				halfway()
+			}
+		}
+		return true
+	})
+	stop()
+	step("events", 1, func(int) bool {
+		return attempt(forever, "events", settings.RequestTimeout, func(ctx context.Context) error { return notifyWatches(ctx, admin) })
+	})
+}
+
+func main() {
+	check(json.Unmarshal([]byte(os.Args[2]), &settings))
+	value = noise(settings.Size)
+	switch os.Args[1] {
+	case "prepare":
+		prepare()
+	case "run":
+		run(func() {})
+	case "vanish":
+		announce := sync.OnceFunc(func() { fmt.Println("ready to vanish") })
+		run(announce)
+		announce()
+		os.Stdin.Read(make([]byte, 1))
+	}
+	result.lock.Lock()
+	check(json.NewEncoder(os.Stdout).Encode(&result))
+}

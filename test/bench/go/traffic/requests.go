@@ -1,0 +1,205 @@
+// The operations that a program is made of. scenarios.py has their names and costs.
+//
+// test/bench/go/traffic/requests.go
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+const (
+	storedPrefix = "/stored/"
+	leaseTTL     = 600                    // seconds: none expires during a run
+	adminPause   = 200 * time.Millisecond // between compactions, and between backups
+)
+
+// n is unique among the operations of a run.
+type operation func(ctx context.Context, c *clientv3.Client, n int) error
+
+var kinds = map[string]operation{
+	"put": func(ctx context.Context, c *clientv3.Client, n int) error {
+		return errorOf(c.Put(ctx, key("put", n), value))
+	},
+	"txn": func(ctx context.Context, c *clientv3.Client, n int) error {
+		name := key("txn", n)
+		return errorOf(c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(name), "=", 0)).
+			Then(clientv3.OpPut(name, value)).Else(clientv3.OpGet(name)).Commit())
+	},
+	"delete": func(ctx context.Context, c *clientv3.Client, n int) error {
+		if err := errorOf(c.Put(ctx, key("delete", n), value)); err != nil {
+			return err
+		}
+		return errorOf(c.Delete(ctx, key("delete", n), clientv3.WithPrevKV()))
+	},
+	"get": func(ctx context.Context, c *clientv3.Client, n int) error {
+		return errorOf(c.Get(ctx, stored(n)))
+	},
+	"serializable": func(ctx context.Context, c *clientv3.Client, n int) error {
+		return errorOf(c.Get(ctx, stored(n), clientv3.WithSerializable()))
+	},
+	"list": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		return errorOf(c.Get(ctx, storedPrefix, clientv3.WithPrefix()))
+	},
+	"list-stream": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		stream, err := c.GetStream(ctx, storedPrefix, clientv3.WithPrefix())
+		if err != nil {
+			return err
+		}
+		return errorOf(clientv3.GetStreamToGetResponse(stream))
+	},
+	"keepalive": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		return errorOf(c.KeepAliveOnce(ctx, sharedLease))
+	},
+	"login": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		return errorOf(c.Authenticate(ctx, "app", "app"))
+	},
+	"status": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		if err := errorOf(c.MemberList(ctx)); err != nil {
+			return err
+		}
+		// c.Status would open another connection.
+		return errorOf(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()).Status(ctx, &pb.StatusRequest{}))
+	},
+	"lease": lease, "watch": watch, "resume": resume, "lock": lock,
+}
+
+// The administrator repeats these while the program runs.
+var background = map[string]operation{"auth": changeAuth, "compact": compact, "backup": backup}
+
+var (
+	sharedLease clientv3.LeaseID
+	storedSince int64    // the revision of the first stored key
+	watches     sync.Map // the channels of all watches that stay open
+)
+
+func key(kind string, n int) string {
+	return fmt.Sprintf("%s%s/%06d", prefix, kind, n)
+}
+
+func stored(n int) string {
+	return fmt.Sprintf("%s%06d", storedPrefix, n%settings.Keys)
+}
+
+func initShared(ctx context.Context, c *clientv3.Client) error {
+	first, err := c.Get(ctx, stored(0))
+	if err != nil {
+		return err
+	}
+	granted, err := c.Grant(ctx, leaseTTL)
+	if err == nil {
+		sharedLease, storedSince = granted.ID, first.Kvs[0].ModRevision
+	}
+	return err
+}
+
+func lease(ctx context.Context, c *clientv3.Client, _ int) error {
+	granted, err := c.Grant(ctx, leaseTTL)
+	if err != nil {
+		return err
+	}
+	if err := errorOf(c.TimeToLive(ctx, granted.ID)); err != nil {
+		return err
+	}
+	return errorOf(c.Revoke(ctx, granted.ID))
+}
+
+// Two sessions compete for each lock.
+func lock(ctx context.Context, c *clientv3.Client, n int) error {
+	session, err := concurrency.NewSession(c, concurrency.WithContext(ctx), concurrency.WithTTL(leaseTTL))
+	if err != nil {
+		return err
+	}
+	if err := concurrency.NewMutex(session, key("lock", n/2/len(settings.Kinds))).Lock(ctx); err != nil {
+		return err
+	}
+	return session.Close()
+}
+
+func receive(ctx context.Context, channel clientv3.WatchChan) (clientv3.WatchResponse, error) {
+	select {
+	case response, isOpen := <-channel:
+		if !isOpen {
+			return response, cmp.Or(ctx.Err(), errors.New("the watch has ended"))
+		}
+		return response, response.Err()
+	case <-ctx.Done():
+		return clientv3.WatchResponse{}, ctx.Err()
+	}
+}
+
+// Each watch has its own range, and all contain the key of notifyWatches.
+func watch(ctx context.Context, c *clientv3.Client, n int) error {
+	lasting, cancel := context.WithCancel(forever)
+	defer context.AfterFunc(ctx, cancel)() // the timeout applies only to the creation
+	channel := c.Watch(lasting, key("watch", n), clientv3.WithRange(prefix+"watch0"), clientv3.WithCreatedNotify())
+	_, err := receive(ctx, channel)
+	if err == nil {
+		watches.Store(channel, nil)
+	}
+	return err
+}
+
+func notifyWatches(ctx context.Context, c *clientv3.Client) error {
+	err := errorOf(c.Put(ctx, prefix+"watch/last", ""))
+	for channel := range watches.Range {
+		if err == nil {
+			_, err = receive(ctx, channel.(clientv3.WatchChan))
+		}
+	}
+	return err
+}
+
+func resume(ctx context.Context, c *clientv3.Client, _ int) error {
+	channel := c.Watch(ctx, storedPrefix, clientv3.WithPrefix(), clientv3.WithRev(storedSince))
+	for events := 0; events < settings.Keys; {
+		response, err := receive(ctx, channel)
+		if err != nil {
+			return err
+		}
+		events += len(response.Events)
+	}
+	return nil
+}
+
+// None of these changes concerns the program's user.
+func changeAuth(ctx context.Context, c *clientv3.Client, n int) error {
+	name := key("tenant", n/4)
+	switch n % 4 {
+	case 0:
+		return errorOf(c.UserAddWithOptions(ctx, name, "", &clientv3.UserAddOptions{NoPassword: true}))
+	case 1:
+		return errorOf(c.RoleAdd(ctx, name))
+	case 2:
+		return errorOf(c.RoleGrantPermission(ctx, name, name, "", clientv3.PermissionType(clientv3.PermRead)))
+	}
+	return errorOf(c.UserGrantRole(ctx, name, name))
+}
+
+func compact(ctx context.Context, c *clientv3.Client, _ int) error {
+	written, err := c.Put(ctx, prefix+"compacted", "")
+	if err != nil {
+		return err
+	}
+	<-time.After(adminPause)
+	return errorOf(c.Compact(ctx, written.Header.Revision))
+}
+
+func backup(ctx context.Context, c *clientv3.Client, _ int) error {
+	<-time.After(adminPause)
+	snapshot, err := c.SnapshotWithVersion(ctx)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Snapshot.Close()
+	return errorOf(io.Copy(io.Discard, snapshot.Snapshot))
+}

@@ -63,8 +63,8 @@ print_errors(void)
 	print_errors_between((Status) 1, RUSD_TOO_MANY_REQUESTS, "Declared by etcd");
 	print_errors_between(RUSD_TOO_MANY_REQUESTS, RUSD_AGAIN, "Other server and gRPC errors");
 	print_errors_between(RUSD_AGAIN, RUSD_LEVEL_TOO_LOW, "Internal errors");
-	printf("\nClients see these only after corruption or a server fault, and never "
-		   "`RIGHTS_CHANGED` below.\n");
+	printf("\nClients see these only after corruption or a server fault, except "
+		   "`RIGHTS_CHANGED` (D44).\n");
 	print_errors_between(RUSD_LEVEL_TOO_LOW, RUSD_STATUS_COUNT,
 						 "Authentication and rusd-specific errors");
 }

@@ -339,6 +339,21 @@ waiting_for_held_memory_ends(void **state)
 	assert_true(reserve(&one, 0, 3 * MIB));
 }
 
+/* A burst's waiting streams make a connection tight.  Its writes must still be read. */
+static void
+tight_memory_is_not_yet_scarce(void **state)
+{
+	SessionMemory memory;
+
+	(void) state;
+	session_memory_init(&memory, &shm, PROC_ESSENTIAL_COUNT, 64 * MIB, 0);
+	assert_true(memory.budget.take(&memory.budget, 12 * MIB));
+	(void) session_memory_before_read(&memory);
+	assert_true(memory.gate.is_tight && !session_memory_is_scarce(&memory));
+	assert_true(memory.budget.take(&memory.budget, 2 * MIB));
+	assert_true(session_memory_is_scarce(&memory));
+}
+
 static void
 idle_connections_notice_tight_memory(void **state)
 {
@@ -387,6 +402,7 @@ main(void)
 		TEST(waiters_are_served_in_order),
 		TEST(stopped_backends_do_not_block_the_queue),
 		TEST(waiting_for_held_memory_ends),
+		TEST(tight_memory_is_not_yet_scarce),
 		TEST(idle_connections_notice_tight_memory),
 		TEST(claims_at_once_keep_to_the_limit),
 	};

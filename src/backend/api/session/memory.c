@@ -316,6 +316,14 @@ session_memory_before_read(SessionMemory *memory)
 	return Max(Min(bytes, session_memory_left(memory) / MEMORY_PER_BYTE), READ_MIN);
 }
 
+/* Streams whose requests are still unread may take most of a connection's share. */
+bool
+session_memory_is_scarce(const SessionMemory *memory)
+{
+	return LOAD(*memory->shm->memory_is_tight) != 0 ||
+		   memory->claimed > memory->own_limit / 16 * 13;
+}
+
 void
 session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 					uint64_t largest_request)

@@ -49,7 +49,7 @@
 #define WRITES_A_TURN 16
 /* raft wakes all backends when this member is ready.  They also look by themselves. */
 #define READY_POLL_MS 1000
-/* While memory is tight, a connection with this many writes in flight is not read. */
+/* While memory is scarce, a connection with this many writes in flight is not read. */
 #define TIGHT_PROPOSALS 8
 #define LINGER_MS 500
 #define TLS_HEADER_LIST_MAX 1048896
@@ -661,8 +661,10 @@ waits_for_writes(Session *session)
 		return false;
 	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
 	(void) session_memory_before_read(&session->memory);
-	count(my_area, COUNTER_INPUT_PAUSES, session->memory.gate.is_tight);
-	return session->memory.gate.is_tight;
+	if (!session_memory_is_scarce(&session->memory))
+		return false;
+	count(my_area, COUNTER_INPUT_PAUSES, 1);
+	return true;
 }
 
 /* The clock must just have been read.  Returns false if the connection is over. */

@@ -74,6 +74,8 @@ extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, 
 								uint64_t largest_request);
 /* Updates the gate's window and is_tight.  Returns how many bytes the next read may take. */
 extern uint64_t session_memory_before_read(SessionMemory *memory);
+/* True if most of all request memory is taken, or nearly all of this connection's share. */
+extern bool session_memory_is_scarce(const SessionMemory *memory);
 /* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */
 extern void session_memory_trim(uint64_t allowed);
 

@@ -215,7 +215,8 @@ def test_password_changes_while_running(site, top):
 
 
 def test_followers_verify_in_batches_and_take_over(site):
-    pods = started(site, RESTORE, count=3)
+    # A follower defers for 12 timeouts, which must cover six uploads on a busy machine.
+    pods = started(site, RESTORE, "--archive-timeout=2s", count=3)
 
     def batches(member):
         return [call for call in pods.calls()[calls:] if "immutable" in call and member.stored in call and call.count(".part") > 5]
@@ -227,7 +228,13 @@ def test_followers_verify_in_batches_and_take_over(site):
     for m in pods.all:
         archived(m, revision)
     calls = len(pods.calls())
-    wait_until(lambda: pods.put(b"tick") and all(batches(m) for m in followers), "the followers defer", every=0.5)
+
+    def followers_defer():
+        """Members with a backlog coalesce their parts differently, and each then stores its own."""
+        archived(leader, pods.put(b"tick"))
+        return all(batches(m) for m in followers)
+
+    wait_until(followers_defer, "the followers defer", 3 * PATIENCE)
     pods.hold(leader.stored)
     revision = pods.save(b"key-kept")
     for m in followers:

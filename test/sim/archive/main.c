@@ -41,6 +41,17 @@ wall_ns(const ClockOps *self)
 /* Takes the place of port/clock.c. */
 const ClockOps clock_os = {.monotonic_ns = monotonic_ns, .wall_ns = wall_ns};
 
+#ifdef RUSD_INJECT
+/* Injection points refer to it, which would link clock.c too.  None is ever set here. */
+void
+clock_warp(uint64_t ahead_ns, uint32_t rate_permille)
+{
+	(void) ahead_ns;
+	(void) rate_permille;
+	Check(false);
+}
+#endif
+
 void *
 seed_allocate(size_t bytes)
 {

@@ -1129,24 +1129,20 @@ sign_in(const char *user, uint64_t age_ns)
 }
 
 static void
-test_watch_with_an_outdated_jwt(void **state)
+check_watch_with_an_outdated_jwt(void)
 {
 	Client *client;
 
-	(void) state;
-	use_jwt();
 	sign_in("reader", 0);
 	client = begin_watch(NULL, 1);
 	expect_watch_messages(client, "C");
-	change_auth(AUTH_ROLE_ADD, 0, "another", "", "");
+	change_auth(AUTH_ROLE_ADD, 0, "unrelated", "", "");
 	publish();
 	assert_true(answer_read_index(RUSD_OK, 0));
 	pass();
 	read_stream(client);
 	assert_string_equal(client->text, status_text(RUSD_RIGHTS_CHANGED));
 	call_end(client);
-	config.auth_token = "simple";
-	assert_int_equal(tokens_configure(), RUSD_OK);
 }
 
 /*
@@ -1161,6 +1157,9 @@ test_jwt(void **state)
 
 	(void) state;
 	use_jwt();
+	check_watch_with_an_outdated_jwt();
+	control.reads_are_local = 1;
+	set_control();
 	sign_in("reader", 0);
 	expect_read((const char *) call_token.data, RUSD_OK);
 	assert_true(ends_with(admins, &hash.base, RUSD_PERMISSION_DENIED));
@@ -1288,7 +1287,6 @@ main(void)
 		TEST_USERS(test_candidate_with_an_old_token),
 		TEST_USERS(test_token_idles_out),
 		TEST_USERS(test_token_of_the_future),
-		TEST_USERS(test_watch_with_an_outdated_jwt),
 		TEST_USERS(test_jwt),
 		TEST_USERS(test_gateway),
 		TEST_USERS(test_certificate_without_name),

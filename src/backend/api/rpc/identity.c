@@ -134,6 +134,7 @@ identity_find_user(const Snapshot *snapshot, Bytes name, Identity *identity, Are
 	Status status = identity_copy(&identity->arena, name, &identity->name);
 
 	identity->number = ENTRY_STRANGER;
+	identity->name_hash = auth_name_hash(name);
 	if (status == RUSD_OK)
 		status = auth_find_user(snapshot, name, work, user);
 	if (status != RUSD_OK)

@@ -385,6 +385,8 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 		if (status == RUSD_OK)
 			status = allow_request(&asking, rights, request);
 		call->verdict.mark = auth_mark(state.revision);
+		if (asking.who != NULL)
+			call->verdict.tag = auth_tag(&state, asking.who->name_hash);
 		if (asking.who != NULL && !asking.who->is_admin)
 			call->verdict.user = asking.who->number;
 	}
@@ -484,7 +486,8 @@ judge_sign(const RpcCall *call, const Snapshot *snapshot, EntryKind kind, uint8_
 	uint8_t *body = payload + sizeof(*header);
 
 	header->judged = call->verdict.mark;
-	header->flags |= call->verdict.user << ENTRY_USER_SHIFT;
+	header->flags |= (uint32_t) call->verdict.tag << ENTRY_TAG_SHIFT | call->verdict.user
+																		   << ENTRY_USER_SHIFT;
 	if (call->verdict.user == 0)
 		return RUSD_OK;
 	if (kind == ENTRY_PUT || kind == ENTRY_TXN)

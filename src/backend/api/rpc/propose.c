@@ -521,11 +521,11 @@ add_judgement(RpcCall *call, EntryKind kind, uint8_t *payload, size_t *length)
 	else
 		status = snapshot_that_allows(call, kind == ENTRY_COMPACT || kind == ENTRY_ALARM, &shared);
 	/*
-	 * If two changes of users and roles were checked against the same state, only the first change
-	 * would have an effect.  So the second change waits for the reply to the first.
+	 * Of two untagged changes of users and roles that were checked against the same state, only the
+	 * first would have an effect.  So the second change waits for the reply to the first.
 	 */
 	if (status == RUSD_OK && kind == ENTRY_AUTH && call->verdict.mark != 0 &&
-		call->rpc->changes_rights)
+		call->verdict.tag == 0 && call->rpc->changes_rights)
 		return RUSD_AGAIN;
 	return status == RUSD_OK ? judge_sign(call, &shared->snapshot, kind, payload, length) : status;
 }

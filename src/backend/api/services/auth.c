@@ -433,7 +433,7 @@ auth_status(RpcCall *call)
  * again.  If the hash is still the same, the client gets its token.
  *
  * A simple token needs an entry in the log.  The entry names the state of users and roles in which
- * the user was found.  If users or roles change before the entry is applied, the entry has no
+ * the user was found.  If the user is restricted before the entry is applied, the entry has no
  * effect, and the call looks up the user once more.
  */
 
@@ -480,6 +480,7 @@ give_token(RpcCall *call, const Snapshot *snapshot, const AuthState *state)
 		if (status != RUSD_OK)
 			return status;
 		token_digest(login->letters, entry.digest);
+		call->verdict.tag = auth_tag(state, auth_name_hash(bytes_of_text(request->name)));
 		call->on_reply = token_given;
 		return propose_body(call, ENTRY_TOKEN, &entry, sizeof(entry));
 	}

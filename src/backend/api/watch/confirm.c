@@ -42,16 +42,23 @@ confirm_permission(const Watch *watch)
 {
 	RpcCall *call = watch->stream->call;
 	SharedSnapshot *shared;
+	AuthGrounds grounds = {.mark = watch->wish.unconfirmed_mark,
+						   .tag = watch->wish.unconfirmed_tag};
 	AuthState auth;
+	bool is_restricted;
 	Status status = snapshot_current(call->rpc, &shared);
 
 	if (status == RUSD_OK)
 		status = auth_state_enforced(&shared->snapshot, &auth);
-	if (status != RUSD_OK || auth_mark(auth.revision) == watch->wish.unconfirmed_mark)
+	if (status != RUSD_OK || auth_mark(auth.revision) == grounds.mark)
 		return status;
 	status = judge_read(call, &shared->snapshot, watch->wish.key, watch->wish.range_end);
-	/* Any change outdates a JWT.  Clients resume a stream with a new token, but not a cancelled watch. */
-	return status == RUSD_AUTH_OLD_REVISION ? RUSD_RIGHTS_CHANGED : status;
+	if (status != RUSD_AUTH_OLD_REVISION)
+		return status;
+	/* Any change outdates a JWT, but only a restriction of its user affects the watch. */
+	status = auth_is_restricted(&shared->snapshot, auth.revision, grounds, &is_restricted);
+	/* Clients resume a stream with a new token, but not a cancelled watch. */
+	return status == RUSD_OK && is_restricted ? RUSD_RIGHTS_CHANGED : status;
 }
 
 Watch *

@@ -143,6 +143,7 @@ watch_admit(WatchStream *stream, WatchWish *wish)
 		return RUSD_AGAIN;
 	status = snapshot_in_time(call, snapshot_that_allows(call, !has_leader, &shared));
 	wish->unconfirmed_mark = is_local ? 0 : call->verdict.mark;
+	wish->unconfirmed_tag = call->verdict.tag;
 	if (status == RUSD_OK)
 		status = budgets_admit_watch(call, is_retry);
 	if (status == RUSD_BUDGET_BUSY && !is_retry)

@@ -381,6 +381,24 @@ restore_each_of(Restore *restore, SchemaBucket bucket,
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
+/* The restriction log matters only to later entries of the old Raft log. */
+static Status
+restore_restrictions(Restore *restore)
+{
+	Bytes record;
+	Status status;
+
+	if (restore->plan->archive == NULL && restore->plan->feed == NULL)
+		return RUSD_OK;
+	status = bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META],
+					   SCHEMA_META_RESTRICTIONS, &record);
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	status = store_import_restrictions(restore->store, record);
+	return status == RUSD_DAMAGED ? restore_fail(restore, status, "the restriction log is corrupt")
+								  : status;
+}
+
 static Status
 restore_users(Restore *restore)
 {
@@ -393,6 +411,8 @@ restore_users(Restore *restore)
 
 	if (status == RUSD_OK)
 		status = restore_each_of(restore, SCHEMA_AUTH_USERS, restore_users_add_user);
+	if (status == RUSD_OK)
+		status = restore_restrictions(restore);
 	if (status != RUSD_OK)
 		return status;
 	bucket = schema_bucket_names[SCHEMA_AUTH];

@@ -487,6 +487,17 @@ list_standby(const ListBuilder *lists)
 }
 
 static Status
+list_restrictions(const ListBuilder *lists)
+{
+	Bytes record;
+	Status status = auth_export_restrictions(lists->snapshot, lists->arena, &record);
+
+	if (status == RUSD_OK)
+		status = add_pair(lists, SCHEMA_META, string_bytes(SCHEMA_META_RESTRICTIONS), record);
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
+static Status
 add_budget(const ListBuilder *lists, const BudgetState *budget)
 {
 	const size_t head = sizeof(SCHEMA_META_BUDGET);
@@ -541,8 +552,8 @@ static Status
 build_small_buckets(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
 {
 	static Status (*const builders[])(const ListBuilder *lists) = {
-		list_members,   list_alarms,  list_authentication, list_versions,
-		list_positions, list_budgets, list_witness,        list_standby};
+		list_members, list_alarms,  list_authentication, list_versions,    list_positions,
+		list_budgets, list_witness, list_standby,        list_restrictions};
 	ListBuilder all = {.snapshot = snapshot, .arena = arena, .lists = lists};
 	Status status = RUSD_OK;
 

@@ -532,6 +532,15 @@ extern void user_remove_role(AuthUser *user, Bytes role);
 extern Status role_put(Store *store, Bytes name, const AuthRole *role);
 extern Status role_remove(Store *store, Bytes name);
 
+/* ---- restrictions.c ---- */
+/*
+ * These log a restriction of one user, of all holders of a role, or of all users.  Call them before
+ * the change, which must then raise the auth revision.
+ */
+extern Status restrict_user(Store *store, Bytes name, const AuthUser *user);
+extern Status restrict_role(Store *store, Bytes role);
+extern Status restrict_everyone(Store *store);
+
 /* ---- authchanges.c ---- */
 /* If `found` says that there is no such user or role, makes `missing` the result of the entry. */
 static inline Status
@@ -626,5 +635,6 @@ extern Status lineage_load(Store *store);
 extern Status level_load(Store *store);
 /* Reads the layout from the trees, because a snapshot is also read before the applier runs. */
 extern Status level_layout(const Snapshot *snapshot, Layout *layout);
+extern Status level_of(const Snapshot *snapshot, uint32_t *level);
 
 #endif /* STORE_INT_H */

@@ -182,6 +182,7 @@ typedef struct Asked
 typedef struct Verdict
 {
 	bool allows; /* what the call does is allowed */
+	uint8_t tag; /* auth_tag() of the user, or 0 */
 	/* auth_mark() of the state of users and roles, or 0 if authentication was off */
 	uint32_t mark;
 	/*

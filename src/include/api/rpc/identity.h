@@ -28,11 +28,12 @@ typedef struct Identity
 	uint64_t revision; /* AuthState.revision of the state from which the user was read */
 	Bytes token;       /* the client's token; data is NULL if a certificate names the user */
 	Bytes name;
-	uint32_t number; /* AuthUser.number; ENTRY_STRANGER: there is no such user */
-	bool is_admin;   /* the user has the role root */
-	bool is_simple;  /* `token` is a simple token */
-	bool is_old;     /* the JWT is older than the last change of users or roles (AUTH-37) */
-	Bytes *roles;    /* the names of the user's roles */
+	uint32_t name_hash; /* auth_name_hash() */
+	uint32_t number;    /* AuthUser.number; ENTRY_STRANGER: there is no such user */
+	bool is_admin;      /* the user has the role root */
+	bool is_simple;     /* `token` is a simple token */
+	bool is_old;        /* the JWT is older than the last change of users or roles (AUTH-37) */
+	Bytes *roles;       /* the names of the user's roles */
 	uint32_t role_count;
 	Permissions permissions; /* empty for an administrator */
 	/* The token must be checked again at this time, because it may have expired. */

@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 17
+#define RUSD_LEVEL 18
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
@@ -76,6 +76,8 @@ typedef enum EntryKind
 #define LEVEL_UNDECLARE 16
 /* The level from which values are compressed, and long and leased keys are stored densely. */
 #define LEVEL_DENSE 17
+/* The level from which entries have a user tag, and the store logs restrictions (store/auth.h). */
+#define LEVEL_RESTRICTIONS 18
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write
@@ -105,8 +107,8 @@ typedef struct EntryHeader
 {
 	RequestId id; /* member_id 0: nobody waits for an answer */
 	/*
-	 * ENTRY_WANTS_PIN | AuthUser.number << ENTRY_USER_SHIFT.  The number is 0 if the request comes
-	 * from an admin, or if it names no user.
+	 * ENTRY_WANTS_PIN | auth_tag() << ENTRY_TAG_SHIFT | AuthUser.number << ENTRY_USER_SHIFT.  The
+	 * number is 0 if the request comes from an admin, or if it names no user.
 	 */
 	uint32_t flags;
 	/* The auth_mark (store/auth.h) against which the request was checked.  0: no authentication. */
@@ -148,6 +150,9 @@ entry_body(uint32_t kind, const uint8_t *payload, size_t length)
  * decide this, because point-in-time recovery replays old entries at the newest level.
  */
 #define ENTRY_CHECKS_BUDGETS 2
+/* An entry with the tag 0 is voided by any change of users or roles. */
+#define ENTRY_TAG_SHIFT 2
+#define ENTRY_TAG_MAX 63
 #define ENTRY_USER_SHIFT 8
 #define ENTRY_USERS_MAX ((UINT32_C(1) << (32 - ENTRY_USER_SHIFT)) - 2)
 /* Used instead of AuthUser.number if the client has proved its name, but no user has that name. */
@@ -157,6 +162,12 @@ static inline uint32_t
 entry_user(const EntryHeader *header)
 {
 	return header->flags >> ENTRY_USER_SHIFT;
+}
+
+static inline uint8_t
+entry_tag(const EntryHeader *header)
+{
+	return header->flags >> ENTRY_TAG_SHIFT & ENTRY_TAG_MAX;
 }
 
 /*

@@ -18,7 +18,7 @@
  *				quota and of the cache
  *	  applied	for `x`, apply_x() in store/ applies the entry
  *	  since		the lowest level of the cluster at which the kind may be proposed (RUSD_LEVEL in format/entry.h)
- *	  rights	JUDGED: a client's entry takes effect only if users and roles have not changed since it was judged
+ *	  rights	JUDGED: a client's entry takes effect only if its user has not been restricted since it was judged
  *				(AUTH-55).  FREE: it takes effect in any case.  Entries that raft itself proposes are never judged
  *
  * There is no include guard, because the list is expanded several times.

@@ -7,8 +7,9 @@
  * same snapshot as the keys.
  *
  * A backend that has allowed a request writes into the entry which revision of users and roles it
- * saw (EntryHeader.judged).  If users or roles have changed by the time the entry is applied, the
- * entry changes nothing (RUSD_RIGHTS_CHANGED), and the backend checks the request again.
+ * saw (EntryHeader.judged), and a tag of the user.  If the user has been restricted by the time the
+ * entry is applied, the entry changes nothing (RUSD_RIGHTS_CHANGED), and the backend checks the
+ * request again.
  *
  * src/include/storage/store/auth.h
  */
@@ -27,7 +28,8 @@ typedef struct AuthState
 	 * before that are not valid.
 	 */
 	uint64_t tokens_after;
-	bool is_standby; /* set only by auth_state_enforced() */
+	bool logs_restrictions; /* this state has LEVEL_RESTRICTIONS */
+	bool is_standby;        /* set only by auth_state_enforced() */
 } AuthState;
 
 /*
@@ -49,6 +51,37 @@ extern const Bytes auth_root;
  * off.
  */
 extern uint32_t auth_mark(uint64_t revision);
+
+/* ---- restrictions: changes that take a permission or a credential from a user ---- */
+
+/*
+ * The restriction log has room for this many users.  A request is void if more were restricted
+ * since it was authorized.  All members must have the same limit.
+ */
+#define RESTRICTIONS_MAX 256
+#define RESTRICTION_LOG_BYTES (16 + 16 * RESTRICTIONS_MAX)
+
+/* What the authorization of a request was based on. */
+typedef struct AuthGrounds
+{
+	uint32_t mark; /* auth_mark() */
+	uint8_t tag;   /* auth_tag() */
+	bool is_admin; /* the user had the root role; may be false if that is unknown */
+} AuthGrounds;
+
+extern uint32_t auth_name_hash(Bytes name);
+/* Returns the user's tag in this state, up to ENTRY_TAG_MAX, or 0 if the state has no tags. */
+extern uint8_t auth_tag(const AuthState *state, uint32_t name_hash);
+/*
+ * May the user have been restricted since the authorization?  Without a tag, any change counts.
+ * `revision` is the snapshot's auth revision.
+ */
+extern Status auth_is_restricted(const Snapshot *snapshot, uint64_t revision, AuthGrounds grounds,
+								 bool *is_restricted);
+/* Copies the restriction log for a backup, or returns RUSD_NOT_FOUND. */
+extern Status auth_export_restrictions(const Snapshot *snapshot, Arena *arena, Bytes *record);
+
+/* ---- users and roles ---- */
 
 typedef struct AuthUser
 {

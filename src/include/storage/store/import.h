@@ -54,5 +54,7 @@ extern Status store_import_compaction(Store *store, int64_t revision);
 extern void store_import_snapshot(const Store *store, Snapshot *snapshot);
 /* To be called after all users and roles. */
 extern Status store_import_auth(Store *store, bool enabled, uint64_t revision);
+/* Takes a record of auth_export_restrictions(), which later entries of the old log need. */
+extern Status store_import_restrictions(Store *store, Bytes record);
 
 #endif /* STORE_IMPORT_H */

@@ -14,6 +14,7 @@
  * it.
  */
 #define USERS_MAX (1024 * 1024)
+#define PERMISSION_READWRITE 2 /* AuthPermission.type */
 
 typedef struct AuthChange
 {
@@ -93,7 +94,9 @@ auth_user_delete(AuthChange *change, Status *verdict)
 	status = find_user(change, &user, verdict);
 	if (status != RUSD_OK || *verdict != RUSD_OK)
 		return status;
-	status = budget_forget_user(store, name);
+	status = restrict_user(store, name, &user);
+	if (status == RUSD_OK)
+		status = budget_forget_user(store, name);
 	if (status == RUSD_OK)
 		status = user_remove(store, name, user.number);
 	return status == RUSD_OK ? auth_changed(store) : status;
@@ -111,7 +114,8 @@ auth_user_password(AuthChange *change, Status *verdict)
 	if (!user.no_password)
 		user.hash = change->entry.second;
 	user.tokens_after = change->store->index;
-	return write_user(change, &user);
+	status = restrict_user(change->store, change->entry.name, &user);
+	return status == RUSD_OK ? write_user(change, &user) : status;
 }
 
 /* The role "root" may be granted even if it does not exist (AUTH-17). */
@@ -164,8 +168,9 @@ auth_user_revoke(AuthChange *change, Status *verdict)
 		*verdict = RUSD_ROLE_NOT_GRANTED;
 		return RUSD_OK;
 	}
+	status = restrict_user(change->store, entry->name, &user);
 	user_remove_role(&user, entry->second);
-	return write_user(change, &user);
+	return status == RUSD_OK ? write_user(change, &user) : status;
 }
 
 /* ==== roles ==== */
@@ -257,7 +262,9 @@ auth_role_delete(AuthChange *change, Status *verdict)
 	status = find_role(change, &role, verdict);
 	if (status != RUSD_OK || *verdict != RUSD_OK)
 		return status;
-	status = take_from_users(store, change->entry.name);
+	status = restrict_role(store, change->entry.name);
+	if (status == RUSD_OK)
+		status = take_from_users(store, change->entry.name);
 	if (status == RUSD_OK)
 		status = role_remove(store, change->entry.name);
 	return status == RUSD_OK ? auth_changed(store) : status;
@@ -298,7 +305,12 @@ permit(const AuthChange *change, AuthRole *role)
 	if (first < count && role_is_same(&role->permissions[first], entry))
 	{
 		role->permissions[first].type = added.type;
-		return RUSD_OK;
+		/*
+		 * The old type is not compared: a restore merges duplicates of a range, and a replay must
+		 * still reach the same verdicts.
+		 */
+		return added.type == PERMISSION_READWRITE ? RUSD_OK
+												  : restrict_role(change->store, entry->name);
 	}
 	for (place = first;
 		 place < count && compare_bytes(role->permissions[place].key, added.key) == 0; place++)
@@ -352,7 +364,8 @@ auth_role_forbid(AuthChange *change, Status *verdict)
 		return RUSD_OK;
 	}
 	role.permission_count = kept;
-	return write_role(change, &role);
+	status = restrict_role(change->store, change->entry.name);
+	return status == RUSD_OK ? write_role(change, &role) : status;
 }
 
 /* ==== entries ==== */
@@ -361,7 +374,7 @@ auth_role_forbid(AuthChange *change, Status *verdict)
  * Applies entries of the kinds AUTH and TOKEN: users, roles, the switch of authentication, simple tokens.
  *
  * Applier only.  A backend has checked that the user may ask for this.  apply.c has checked that
- * users and roles have not changed since then.
+ * the user has not been restricted since then.
  */
 
 /* Switches authentication on, if there is a user "root" with the role "root" (AUTH-3). */
@@ -391,10 +404,14 @@ static Status
 disable(AuthChange *change, Status *verdict)
 {
 	Store *store = change->store;
+	Status status;
 
 	(void) verdict;
 	if (!store->auth.enabled)
 		return RUSD_OK;
+	status = restrict_everyone(store);
+	if (status != RUSD_OK)
+		return status;
 	store->auth.enabled = false;
 	store->auth.tokens_after = store->index;
 	return auth_changed(store);

@@ -59,6 +59,7 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 	if (entry.level <= store->level)
 		return RUSD_OK;
 	store->level = entry.level;
+	store->auth_is_told = false; /* RootAuth depends on the level */
 	choose_layout(store);
 	if (store->turned == 0 && store->layout.links)
 	{
@@ -87,6 +88,16 @@ level_read_record(const Snapshot *snapshot, LevelRecord *record)
 		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 	return tree_read_value(snapshot->access, &cell, 0, record,
 						   Min(cell.value_length, sizeof(*record)), &hint);
+}
+
+Status
+level_of(const Snapshot *snapshot, uint32_t *level)
+{
+	LevelRecord record;
+	Status status = level_read_record(snapshot, &record);
+
+	*level = record.level;
+	return status;
 }
 
 Status

@@ -15,10 +15,10 @@
  * Checks, when an entry is applied, whether the state by which a backend judged it still holds (AUTH-55).
  *
  * Applier only.  A backend judges a request by the newest state that it sees, and names that state
- * in the entry.  If the state has changed since, the entry changes nothing, on any member.  The
+ * in the entry.  If that no longer holds, the entry changes nothing, on any member.  The
  * backend then judges and proposes the request again, and its client notices nothing.
  *
- * Two things can change: users and roles, and who has attached keys to a lease (lease_hands).
+ * Two things matter: restrictions of the user, and who has attached keys to a lease (lease_hands).
  * Entries that raft itself proposes are not checked, because no user asks for them.  For example, a
  * lease runs out no matter who may write its keys.
  */
@@ -79,18 +79,32 @@ leases_hold(const Store *store, const EntryBody *body)
 }
 
 /*
- * Returns RUSD_RIGHTS_CHANGED if the rights of the requester may have changed since the backend
- * checked them.  Also sets store->user.
+ * Sets *verdict to RUSD_RIGHTS_CHANGED if the requester may have lost a permission since the
+ * backend checked it [store-10].  Also sets store->user.
  */
 static Status
-store_verdict(Store *store, const EntryHeader *header, const EntryBody *body)
+store_verdict(Store *store, const EntryHeader *header, const EntryBody *body, Status *verdict)
 {
+	bool is_restricted = false;
+	Status status = RUSD_OK;
+
 	if (header->id.member_id == 0)
 		return RUSD_OK;
 	if (header->judged != auth_mark(store->auth.revision) && !FAULT(stale_rights))
-		return RUSD_RIGHTS_CHANGED;
+	{
+		/* A login has its user's tag, but no user number in the header. */
+		AuthGrounds grounds = {.mark = header->judged,
+							   .tag = entry_tag(header),
+							   .is_admin = entry_user(header) == 0 && body->kind != ENTRY_TOKEN};
+		Snapshot snapshot;
+
+		store_building(store, &snapshot);
+		status = auth_is_restricted(&snapshot, store->auth.revision, grounds, &is_restricted);
+	}
 	store->user = entry_user(header);
-	return store->user == 0 || leases_hold(store, body) ? RUSD_OK : RUSD_RIGHTS_CHANGED;
+	if (is_restricted || (store->user != 0 && !leases_hold(store, body)))
+		*verdict = RUSD_RIGHTS_CHANGED;
+	return status;
 }
 
 static bool
@@ -255,8 +269,9 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	result->status = alarm_verdict(store, found, &body);
 	if (unlikely(store->auth.enabled || is_standby_login(store, kind)) && found->is_judged &&
 		result->status == RUSD_OK)
-		result->status = store_verdict(store, header, &body);
-	if (unlikely(budgets_exist(store->shm)) && store->checks_budgets && result->status == RUSD_OK)
+		status = store_verdict(store, header, &body, &result->status);
+	if (unlikely(budgets_exist(store->shm)) && store->checks_budgets && status == RUSD_OK &&
+		result->status == RUSD_OK)
 		status = budget_verdict(store, &body, &result->status);
 	if (status == RUSD_OK && result->status == RUSD_OK)
 	{

@@ -519,6 +519,8 @@ pages_auth(Estimate *estimate, const EntryBody *body)
 	if (status != RUSD_OK)
 		return status;
 	estimate->pages = growth_auth(&estimate->depths, entry.name.length, length + body->length);
+	estimate->pages +=
+		growth_insert(estimate->depths.system) + growth_overflow(RESTRICTION_LOG_BYTES);
 	/* The budget of a user goes with him. */
 	if (entry.action == AUTH_USER_DELETE)
 		estimate->pages += growth_insert(estimate->depths.system);

@@ -418,6 +418,24 @@ test_user_is_deleted_while_the_token_is_assigned(void **state)
 	expect_end(login_and(WHILE_ASSIGNED, AUTH_USER_DELETE, "ann", ""), RUSD_AUTH_FAILED);
 }
 
+/* A login's entry has the tag of the user who logs in. */
+static void
+test_login_with_tags(void **state)
+{
+	Client *client;
+
+	(void) state;
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_RESTRICTIONS},
+						 sizeof(EntryLevel));
+	begin_with_ann();
+	client = login_and(WHILE_ASSIGNED, AUTH_USER_PASSWORD, "root", "");
+	assert_int_equal(serve(), 1);
+	turn();
+	assert_true(client->answered);
+	expect_token(client, 1);
+	expect_end(login_and(WHILE_ASSIGNED, AUTH_USER_PASSWORD, "ann", "$2a$04$"), RUSD_AUTH_FAILED);
+}
+
 /* ---- answers of any length ---- */
 
 /* Returns a name of four digits, in quotes as the parser of names wants it. */
@@ -533,6 +551,7 @@ main(void)
 		AUTH_TEST(test_password_changes_while_it_is_compared),
 		AUTH_TEST(test_password_changes_while_the_token_is_assigned),
 		AUTH_TEST(test_user_is_deleted_while_the_token_is_assigned),
+		AUTH_TEST(test_login_with_tags),
 		AUTH_TEST(test_many_names),
 		AUTH_TEST(test_many_permissions),
 		AUTH_TEST(test_largest_name),

@@ -22,6 +22,9 @@
 #define LEASE 7
 #define TURNS 12
 
+/* All tests run below LEVEL_RESTRICTIONS and at it. */
+static bool has_tags;
+
 /* ---- users and roles ---- */
 
 static void
@@ -78,6 +81,9 @@ setup_users(void **state)
 	const EntryLeaseGrant grant = {.id = LEASE, .ttl = 600, .granted = 600};
 
 	(void) setup(state);
+	if (has_tags)
+		(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_RESTRICTIONS},
+							 sizeof(EntryLevel));
 	change_auth(AUTH_USER_ADD, 1, "root", "", "");
 	change_auth(AUTH_USER_GRANT, 0, "root", "root", "");
 	change_auth(AUTH_USER_ADD, 1, "plain", "", "");
@@ -409,6 +415,57 @@ test_rights_change_on_the_way(void **state)
 	expect_denied(begin_put("k", 1));
 }
 
+/* Returns how many entries of the call were voided. */
+static int
+count_voided(Client *client)
+{
+	int entries = 0;
+
+	publish();
+	for (int i = 0; i < TURNS && !client->answered; i++)
+	{
+		entries += serve();
+		turn();
+	}
+	expect_done(client);
+	return entries - 1;
+}
+
+/* [rpc-19] Changes that take nothing from a user void its entries only below the level. */
+static void
+test_unrelated_changes(void **state)
+{
+	static const struct
+	{
+		AuthAction action;
+		const char *strings[3];
+	} changes[] = {
+		{AUTH_USER_ADD, {"tenant", "", ""}},          {AUTH_ROLE_ADD, {"tenant", "", ""}},
+		{AUTH_ROLE_PERMIT, {"tenant", "t", "u"}},     {AUTH_ROLE_PERMIT, {"writer", "t", "u"}},
+		{AUTH_USER_GRANT, {"tenant", "tenant", ""}},  {AUTH_USER_GRANT, {"writer", "reader", ""}},
+		{AUTH_USER_PASSWORD, {"tenant", "", ""}},     {AUTH_ROLE_FORBID, {"tenant", "t", "u"}},
+		{AUTH_USER_REVOKE, {"tenant", "tenant", ""}}, {AUTH_ROLE_DELETE, {"both", "", ""}},
+		{AUTH_USER_DELETE, {"tenant", "", ""}}};
+	Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+	Client *client;
+
+	(void) state;
+	grant.ttl = 60;
+	ask_as("writer");
+	for (size_t i = 0; i < lengthof(changes); i++)
+	{
+		const char *const *strings = changes[i].strings;
+
+		client =
+			i % 2 == 0 ? call_begin("/etcdserverpb.Lease/LeaseGrant", &grant) : begin_put("k", 1);
+		change_auth(changes[i].action, 0, strings[0], strings[1], strings[2]);
+		assert_int_equal(count_voided(client), !has_tags);
+	}
+	client = begin_put("k", 1);
+	change_auth(AUTH_USER_REVOKE, 0, "writer", "reader", "");
+	assert_int_equal(count_voided(client), 1);
+}
+
 /*
  * Each change raises the revision by which the others were checked.  Still none is proposed twice.
  */
@@ -431,6 +488,8 @@ test_changes_at_once(void **state)
 	for (size_t i = 0; i < lengthof(clients); i++)
 	{
 		served += serve();
+		/* With tags, they share one commit. */
+		assert_int_equal(served, has_tags ? lengthof(clients) : i + 1);
 		turn();
 		expect_done(clients[i]);
 	}
@@ -1129,19 +1188,22 @@ sign_in(const char *user, uint64_t age_ns)
 }
 
 static void
-check_watch_with_an_outdated_jwt(void)
+check_watch_with_an_outdated_jwt(AuthAction action, const char *name, bool survives)
 {
 	Client *client;
 
 	sign_in("reader", 0);
 	client = begin_watch(NULL, 1);
 	expect_watch_messages(client, "C");
-	change_auth(AUTH_ROLE_ADD, 0, "unrelated", "", "");
+	change_auth(action, 0, name, "", "");
 	publish();
 	assert_true(answer_read_index(RUSD_OK, 0));
 	pass();
-	read_stream(client);
-	assert_string_equal(client->text, status_text(RUSD_RIGHTS_CHANGED));
+	if (survives)
+		expect_watch_messages(client, "E");
+	else
+		read_stream(client);
+	assert_string_equal(client->text, survives ? "" : status_text(RUSD_RIGHTS_CHANGED));
 	call_end(client);
 }
 
@@ -1157,7 +1219,9 @@ test_jwt(void **state)
 
 	(void) state;
 	use_jwt();
-	check_watch_with_an_outdated_jwt();
+	check_watch_with_an_outdated_jwt(AUTH_ROLE_ADD, "unrelated", has_tags);
+	check_watch_with_an_outdated_jwt(AUTH_USER_DELETE, "plain", has_tags);
+	check_watch_with_an_outdated_jwt(AUTH_USER_PASSWORD, "reader", false);
 	control.reads_are_local = 1;
 	set_control();
 	sign_in("reader", 0);
@@ -1267,6 +1331,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST_USERS(test_every_method),
 		TEST_USERS(test_rights_change_on_the_way),
+		TEST_USERS(test_unrelated_changes),
 		TEST_USERS(test_changes_at_once),
 		TEST_USERS(test_enabled_on_the_way),
 		TEST_USERS(test_lease_changes_on_the_way),
@@ -1291,6 +1356,8 @@ main(void)
 		TEST_USERS(test_gateway),
 		TEST_USERS(test_certificate_without_name),
 	};
+	int failed = cmocka_run_group_tests_name("untagged", tests, NULL, NULL);
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	has_tags = true;
+	return failed + cmocka_run_group_tests_name("tagged", tests, NULL, NULL);
 }

@@ -7,6 +7,8 @@ test_import_EXTRA := $(STORE_FIXTURE)
 UNIT_TESTS += test_place
 test_place_EXTRA := test/unit/fixtures/part_fixture.o
 test_place_LIBS := -Wl,--wrap=fs_each
+UNIT_TESTS += test_restrictions
+test_restrictions_EXTRA := test/unit/fixtures/auth_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_role
 test_role_OBJS := src/backend/etcdformat/bolt/record.o src/backend/backup/restore/role.o
 

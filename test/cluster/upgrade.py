@@ -30,6 +30,7 @@ EARLIER = "b69914c"             # feature level 1
 PREVIOUS = "5079c60"            # the last one without history IDs
 LEVEL_15 = "c6ff8e1"
 LAST = "ea38ccd"                # the last one before this version
+LAST_LEVEL = 17                 # its feature level
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
 SHORT_WAL = ["--snapshot-catchup-entries=0", "--wal-keep-size=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]
@@ -241,6 +242,7 @@ def test_from_the_last_release(program: str, last: str, by_snapshot: bool) -> No
         cluster.start()
         nodes = list(cluster.members.values())
         level = version_of(nodes[0])
+        check(level == str(LAST_LEVEL), "the last release has level " + level)
         writers = Writers(nodes, rest=0.01)
         try:
             # A stopped leader transfers its leadership, and a killed one causes an election.  The peers of m1 have different versions.

@@ -347,7 +347,8 @@ run_seed(uint64_t seed, Totals *totals)
 	fixture->seed = seed;
 	assert_int_equal(change_auth(fixture, AUTH_USER_ADD, 0, auth_root, none, none), RUSD_OK);
 	assert_int_equal(change_auth(fixture, AUTH_USER_GRANT, 0, auth_root, auth_root, none), RUSD_OK);
-	run->rights[0] = (Rights){.state = state_now(fixture), .users[0] = {true, {true}}};
+	run->rights[0] =
+		(Rights){.state = state_now(fixture), .users[0] = {.exists = true, .roles = {true}}};
 	memset(run->rights[0].types, -1, sizeof(run->rights[0].types));
 	run->revisions[0] = 1;
 	while (run->step < STEPS)

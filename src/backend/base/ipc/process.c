@@ -36,50 +36,40 @@
 static char *title_area;
 static size_t title_bytes;
 
-/* If there is no memory, the process gets no title. */
+/* Returns the end of those strings that follow `end` without a gap. */
 static char *
-title_copy_string(const char *text)
+title_extend(char *end, char **strings)
 {
-	char *copy = strdup(text);
-
-	if (copy == NULL)
-		title_area = NULL;
-	return copy != NULL ? copy : (char *) (uintptr_t) text;
+	for (; strings != NULL && *strings != NULL; strings++)
+		if (*strings == end)
+			end += strlen(end) + 1;
+	return end;
 }
 
+static void
+title_relocate(char **strings, char *copy)
+{
+	for (; strings != NULL && *strings != NULL; strings++)
+		if ((uintptr_t) *strings - (uintptr_t) title_area < title_bytes)
+			*strings = copy + (*strings - title_area);
+}
+
+/* If there is no memory, the process gets no title. */
 void
 process_title_init(int argc, char **argv)
 {
-	char *end;
-	int count = 0;
-	char **copies;
+	char *copy;
 
 	if (argc == 0 || argv[0] == NULL)
 		return;
-	title_area = argv[0];
-	end = argv[0];
-	for (int i = 0; i < argc; i++)
-		if (argv[i] == end)
-			end += strlen(argv[i]) + 1;
-	for (; environ != NULL && environ[count] != NULL; count++)
-		if (environ[count] == end)
-			end += strlen(environ[count]) + 1;
-	title_bytes = (size_t) (end - argv[0]);
-
-	copies = calloc((size_t) count + 1, sizeof(*copies));
-	if (copies == NULL)
-	{
-		title_area = NULL;
+	title_bytes = (size_t) (title_extend(title_extend(argv[0], argv), environ) - argv[0]);
+	copy = malloc(title_bytes);
+	if (copy == NULL)
 		return;
-	}
-	for (int i = 0; i < count; i++)
-		copies[i] = title_copy_string(environ[i]);
-	if (environ != NULL)
-		environ = copies;
-	else
-		free(copies);
-	for (int i = 0; i < argc; i++)
-		argv[i] = title_copy_string(argv[i]);
+	title_area = argv[0];
+	memcpy(copy, title_area, title_bytes);
+	title_relocate(argv, copy);
+	title_relocate(environ, copy);
 }
 
 void

@@ -122,10 +122,12 @@ def test_same_responses(node):
     assert names[0] == names[1] != []
 
 
-def test_http2(node, directory):
+@pytest.mark.parametrize("token_bytes", [0, 3000])
+def test_http2(node, directory, token_bytes):
     """Many scrapes share a connection."""
     done = subprocess.run([shutil.which("curl") or missing("curl"), "-sSf", "--noproxy", "*", "--http2", "--parallel", "--cacert", node.tls.authority,
                            "--cert", node.tls.cert, "--key", node.tls.key, "-w", "%{http_version} ", "-o", directory + "/page#1",
+                           *(["-H", "Authorization: Bearer " + "x" * token_bytes] if token_bytes else []),
                            "https://127.0.0.1:%d/metrics?[1-20]" % node.secured_port], capture_output=True, text=True, timeout=PATIENCE, check=True)
     assert done.stdout.split() == ["2"] * 20
     assert {page.read_text().count("# TYPE") for page in Path(directory).glob("page*")} == {node.get("/metrics")[1].count("# TYPE")}

@@ -27,7 +27,6 @@
 #include "relayhooks.h"
 #include "session_int.h"
 
-#define RELAY_STREAMS_MAX 16
 #define RELAY_REQUEST_BYTES (32 * 1024)
 #define RELAY_WRITES_PER_TURN 16
 #define RELAY_ARRIVALS_PER_TURN 64

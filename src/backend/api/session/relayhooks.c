@@ -11,6 +11,9 @@
 #include "api/session/memory.h"
 #include "relayhooks.h"
 
+/* A waiting request keeps its headers, often with a bearer token, in blocks of 4 KiB. */
+#define RELAY_MEMORY (MEMORY_FREE + RELAY_STREAMS_MAX * 12 * 1024)
+
 static Status
 relay_body_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *message)
 {
@@ -60,14 +63,18 @@ relay_response_init(RelayResponse *response, int backend)
 }
 
 static bool
-relay_memory_take(MemoryBudget *budget, size_t bytes)
+relay_memory_take_within(RelayMemory *memory, size_t bytes, size_t limit)
 {
-	RelayMemory *memory = (RelayMemory *) budget;
-
-	if (bytes > MEMORY_FREE - memory->used)
+	if (bytes > limit - Min(limit, memory->used))
 		return false;
 	memory->used += bytes;
 	return true;
+}
+
+static bool
+relay_memory_take(MemoryBudget *budget, size_t bytes)
+{
+	return relay_memory_take_within((RelayMemory *) budget, bytes, RELAY_MEMORY);
 }
 
 static void
@@ -76,8 +83,30 @@ relay_memory_give(MemoryBudget *budget, size_t bytes)
 	((RelayMemory *) budget)->used -= bytes;
 }
 
+static RelayMemory *
+relay_memory_of(MemoryBudget *reserve)
+{
+	return (RelayMemory *) ((char *) reserve - offsetof(RelayMemory, reserve));
+}
+
+static bool
+relay_reserve_take(MemoryBudget *reserve, size_t bytes)
+{
+	return relay_memory_take_within(relay_memory_of(reserve), bytes,
+									RELAY_MEMORY + MEMORY_RESERVE(RELAY_MEMORY));
+}
+
+static void
+relay_reserve_give(MemoryBudget *reserve, size_t bytes)
+{
+	relay_memory_of(reserve)->used -= bytes;
+}
+
 void
 relay_memory_init(RelayMemory *memory)
 {
-	*memory = (RelayMemory){.budget = {.take = relay_memory_take, .give = relay_memory_give}};
+	*memory = (RelayMemory){.budget = {.take = relay_memory_take,
+									   .give = relay_memory_give,
+									   .reserve = &memory->reserve},
+							.reserve = {.take = relay_reserve_take, .give = relay_reserve_give}};
 }

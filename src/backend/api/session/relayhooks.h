@@ -10,6 +10,7 @@
 #include "network/net/net.h"
 
 #define RELAY_BUFFER_BYTES 8192
+#define RELAY_STREAMS_MAX 16
 
 /* The backend's response to one request. */
 typedef struct RelayResponse
@@ -29,6 +30,7 @@ typedef struct RelayResponse
 typedef struct RelayMemory
 {
 	MemoryBudget budget; /* first, because its functions cast it */
+	MemoryBudget reserve;
 	size_t used;
 } RelayMemory;
 

@@ -66,6 +66,8 @@ rclone_set_environment(void)
 		/* Collecting garbage during startup takes a third of a short run. */
 		{"GOGC", "400", false},
 		{"GOMEMLIMIT", "64MiB", false},
+		/* Older versions spend half of their startup on a table for their terminal library. */
+		{"TCELL_MINIMIZE", "1", false},
 		/* Read-ahead takes 16 MiB for each transfer by default. */
 		{"RCLONE_BUFFER_SIZE", "1M", false},
 		/* Saves a request per upload, and never creates a bucket whose name is a typo. */

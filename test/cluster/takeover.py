@@ -61,6 +61,17 @@ def kill(*nodes: Node, number: int = signal.SIGKILL) -> None:
         grandchildren = [pid for child in children_of(node.pid) for pid in children_of(child)]
         node.stop(number)
         wait_until(lambda pids=grandchildren: not any(map(alive, pids)), "the takeover's processes end")
+        # So does a probe that it has just forked.
+        wait_until(lambda node=node: not is_locked(node.data + "/member/snap/db"), "etcd's database is unlocked")
+
+
+def is_locked(path: str) -> bool:
+    """/proc/locks names a file by device and inode."""
+    if not os.path.exists(path):
+        return False
+    found = os.stat(path)
+    with open("/proc/locks") as locks:
+        return any(" %02x:%02x:%d " % (os.major(found.st_dev), os.minor(found.st_dev), found.st_ino) in line for line in locks)
 
 
 def files(*directories: str) -> dict[str, object]:

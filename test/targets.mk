@@ -107,8 +107,9 @@ compare-load: $(if $(SERVER),,$(BUILD)/rusd)
 .PHONY: compare-load
 
 # ---- other builds and modes ----
+sanitized = ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 $(1)
 check-asan:
-	+@ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 check-world
+	+@$(call sanitized,check-world)
 # The runtime of gcc 12 cannot map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
 check-tsan:
 	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
@@ -121,14 +122,20 @@ simulators:
 .PHONY: check-asan check-tsan check-large-data-long simulators
 
 # ---- the rotation: what CI adds to check and check-rest, in shards of similar duration ----
-ASAN_SHARDS := 1 2 3 4 5 6
-SHARDS := $(ASAN_SHARDS:%=asan-%) modes clang fuzz compat libraries corruption mutations
+ASAN_SHARDS := 1 2 3 4 5 6 7 8
+SHARDS := $(ASAN_SHARDS:%=asan-%) asan-units modes clang fuzz compat libraries corruption mutations
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 
 $(call suite, shard-corruption,  all,               --tiers=long test/cluster/corruption.py)
 $(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutations.py test/operator/sensitivity.py)
+# Compiling is a large part of a sanitized shard, so only one of them builds the test programs.
+COMPILED_TESTS := test/unit test/sim test/fuzz
+$(call suite, check-compiled,  unit-programs fuzz-programs $(SIM_PROGRAMS),  $(COMPILED_TESTS))
+$(call suite, check-scripted,  server-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem,  $(COMPILED_TESTS:%=--ignore=%))
 $(ASAN_SHARDS:%=shard-asan-%): shard-asan-%:
-	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(MAKE) --no-print-directory check-asan
+	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(call sanitized,check-scripted)
+shard-asan-units:
+	+@$(call sanitized,check-compiled)
 # $(call in_turn,ARGUMENTS OF MAKE ...) goes on after a failure.
 in_turn = status=0; for arguments in $(1); do echo "==== make $$arguments"; $(MAKE) --no-print-directory $$arguments || status=1; done; exit $$status
 shard-modes:

@@ -125,6 +125,8 @@ may_lack_quorum(World *world)
 		const Member *member = &world->members[i];
 
 		has_lost |= member->state == MEMBER_GONE && model->members[i] != MODEL_NO_MEMBER;
+		/* It served alone and lost its data.  A peer without a store cannot make it exit. */
+		has_lost |= member->volume.is_behind && share_stands_for(member);
 		informed += model->members[i] == MODEL_VOTER && is_running(member) &&
 					member->control.configuration_index == model->configuration_index;
 	}

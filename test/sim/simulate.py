@@ -86,6 +86,11 @@ def test_rare_events(build, mode, seed, event):
 
 
 @pytest.mark.slow
+def test_lone_member_and_other_store_lost(simulate):
+    simulate([9417107], "--disasters")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run")])
 def test_repair_regressions(simulate, seed):
     simulate([seed], "--repairs")

@@ -1,0 +1,91 @@
+/*
+ * changes.h
+ *	  One ordered stream of key changes from a live cluster, a snapshot or an archive.
+ *
+ * Memory does not depend on the number of changes.  Unless stated otherwise, these functions end the
+ * program on failure.  Times are in milliseconds since 1970, and 0 means unknown.
+ *
+ * src/bin/rusdctl/changes.h
+ */
+#ifndef RUSDCTL_CHANGES_H
+#define RUSDCTL_CHANGES_H
+
+#include "etcdformat/bolt/record.h"
+#include "selection.h"
+
+/* Valid only during the call of ChangeQuery.take. */
+typedef struct KeyChange
+{
+	int64_t revision;
+	uint64_t wall_ms; /* to about a second; 0: unknown */
+	bool is_delete;
+	RecordKeyValue kv; /* of a delete: only the key */
+	/* With wants_previous.  Its version is 0 if the key was new, or that version is compacted. */
+	RecordKeyValue previous;
+} KeyChange;
+
+typedef struct ChangeQuery
+{
+	/* A change is passed on once if any of them has its key. */
+	const Selection *selections;
+	size_t selection_count;
+
+	/* The source is the live cluster unless one of these, or --archive-remote, is set. */
+	const char *snapshot; /* with an archive: the base backup */
+	const char *archive;
+	bool skips_digest;
+
+	/*
+	 * Limits; 0: none.  A time limit drops only changes that are known to lie outside it, so others
+	 * arrive with wall_ms 0.  A source that begins too late is no error: see ChangeReach.
+	 */
+	int64_t after_revision;
+	int64_t until_revision;
+	uint64_t since_ms;
+	uint64_t until_ms;
+
+	bool deletes_only;
+	bool wants_previous;
+	/* Called in revision order.  What it takes from ctl_alloc() is released after each call. */
+	void (*take)(void *arg, const KeyChange *change);
+	void *arg;
+} ChangeQuery;
+
+typedef enum ChangeSource
+{
+	SOURCE_CLUSTER,
+	SOURCE_SNAPSHOT,
+	SOURCE_ARCHIVE
+} ChangeSource;
+
+/* What was read. */
+typedef struct ChangeReach
+{
+	ChangeSource source;
+	uint64_t cluster_id; /* 0: unknown */
+	/* The source has all changes from first_revision on.  It is at most 2 if none is compacted. */
+	int64_t first_revision;
+	uint64_t first_ms;
+	int64_t last_revision; /* the newest in the source, or where until_revision stopped the reading */
+	uint64_t last_ms;
+	/* Changes that the query asks for may precede first_revision, and are then missing. */
+	bool is_truncated;
+	bool has_times; /* false for a snapshot, etcd and older versions of rusd */
+} ChangeReach;
+
+/*
+ * Reads up to the revision that the source has at the start.  A cluster needs the read permission for
+ * each selection's whole range.  With --archive-remote it returns in a child process
+ * (remotearchive.h).  A process may read only one snapshot or archive.
+ */
+extern ChangeReach changes_read(const ChangeQuery *query);
+/* Says how far back the source reaches, and which flag would reach further. */
+extern const char *changes_reach_text(const ChangeReach *reach);
+
+/*
+ * Returns the live cluster's revision at that time.  Returns 0 and the reason if it is unknown, as with
+ * etcd, or before the member's records begin.  The revision may be compacted.
+ */
+extern int64_t changes_revision_at(uint64_t wall_ms, const char **why);
+
+#endif /* RUSDCTL_CHANGES_H */

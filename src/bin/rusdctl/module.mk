@@ -41,6 +41,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/choose.o
 RUSDCTL_OBJS += src/bin/rusdctl/rehearse.o
 RUSDCTL_OBJS += src/bin/rusdctl/remotearchive.o
 RUSDCTL_OBJS += src/bin/rusdctl/report.o
+RUSDCTL_OBJS += src/bin/rusdctl/timeoption.o
 RUSDCTL_OBJS += src/bin/rusdctl/usage.o
 RUSDCTL_OBJS += src/bin/rusdctl/verify.o
 RUSDCTL_OBJS += src/bin/rusdctl/watch.o

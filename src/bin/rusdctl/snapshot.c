@@ -26,6 +26,7 @@
 #include "rehearse.h"
 #include "remotearchive.h"
 #include "snapshot.h"
+#include "timeoption.h"
 
 const char *
 resolve_snapshot(const char *path, const char *scratch)
@@ -220,13 +221,7 @@ report_downloaded(const Archive *source)
 uint64_t
 archive_time(const char *text)
 {
-	uint64_t wall_ms;
-
-	if (!time_parse(text, &wall_ms))
-		ctl_fail(EXIT_BAD_ARGS,
-				 "\"%s\" is not a time such as \"2026-12-21 14:03:20\" or 2026-12-21T13:03:20Z",
-				 text);
-	return wall_ms;
+	return time_option("to-time", text).last_ms;
 }
 
 /* ---- changes ---- */
@@ -416,7 +411,8 @@ recovery_target(void)
 				 "--to-revision must not be negative, and cannot be used with --to-time");
 	if ((to_revision > 0 || to_time != NULL) && archive == NULL && remote_archive == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "--to-revision and --to-time need --archive");
-	return (RestoreTarget){to_revision, to_time != NULL ? archive_time(to_time) : 0};
+	return (RestoreTarget){to_revision,
+						   to_time != NULL ? time_option("to-time", to_time).last_ms : 0};
 }
 
 static const char *

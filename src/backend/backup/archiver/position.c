@@ -12,7 +12,7 @@
 #include "base/ipc/control.h"
 #include "base/ipc/process.h"
 #include "base/utils/config.h"
-#include "base/utils/units.h"
+#include "base/utils/instant.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/recovery.h"
 
@@ -51,7 +51,7 @@ ArchiveSettings
 archiver_read_settings(void)
 {
 	static char staging[PATH_MAX];
-	uint64_t target_ms = 0;
+	uint64_t target_ms = instant_of_parameter(config.restore_to_time);
 	ArchiveSettings settings = {
 		.kind = &archive_kinds[*config.archive_command != '\0' ? ARCHIVE_BY_COMMAND
 															   : ARCHIVE_TO_DIRECTORY],
@@ -78,7 +78,7 @@ archiver_read_settings(void)
 	}
 	settings.storage.writer_id = my_shm->recovered->member_id;
 	settings.storage.skips_details = true;
-	if (config.restore_to_revision != 0 || time_parse(config.restore_to_time, &target_ms))
+	if (config.restore_to_revision != 0 || target_ms != 0)
 		(void) catalog_target(config.restore_to_revision, target_ms, settings.target);
 	return settings;
 }

@@ -25,8 +25,8 @@
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
-#include "base/utils/units.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/auto.h"
@@ -107,7 +107,7 @@ recover_choose_target(Recovery *recovery, Catalog *catalog)
 	const char *stale = NULL;
 	uint64_t set_ns;
 
-	(void) time_parse(config.restore_to_time, &target.wall_ms);
+	target.wall_ms = instant_of_parameter(config.restore_to_time);
 	(void) catalog_target(target.revision, target.wall_ms, recovery->target);
 	/* The markers in a source concern another cluster's targets. */
 	if ((target.revision == 0 && target.wall_ms == 0) || catalog != recovery->own)

@@ -10,6 +10,7 @@
 #include <ctype.h>
 #include <stdarg.h>
 
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
 #include "config_int.h"
@@ -444,7 +445,8 @@ check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
 	bool has_time = *of->restore_to_time != '\0';
 	bool has_source = *of->restore_source != '\0';
-	uint64_t wall_ms;
+	char reason[INSTANT_TEXT_SIZE];
+	Instant instant;
 
 	if (has_source && !check_restore_source(of, error))
 		return false;
@@ -457,10 +459,9 @@ check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
 					  "--restore-to-time and --restore-to-revision need --restore-from-archive");
 	if (has_time && of->restore_to_revision != 0)
 		return refuse(error, "--restore-to-time and --restore-to-revision are mutually exclusive");
-	if (has_time && !time_parse(of->restore_to_time, &wall_ms))
-		return refuse(
-			error, "--restore-to-time must be a time such as 2026-12-21T13:03:20Z (set to \"%s\")",
-			of->restore_to_time);
+	if (has_time && !instant_parse(of->restore_to_time, INSTANT_ABSOLUTE, &instant, reason))
+		return refuse(error, "--restore-to-time must be a time, but \"%.80s\" %s",
+					  of->restore_to_time, reason);
 	return true;
 }
 

@@ -12,6 +12,7 @@ SERVER_OBJS += src/backend/base/utils/config_urls.o
 SERVER_OBJS += src/backend/base/utils/crash.o
 SERVER_OBJS += src/backend/base/utils/glob.o
 SERVER_OBJS += src/backend/base/utils/hashtable.o
+SERVER_OBJS += src/backend/base/utils/instant.o
 SERVER_OBJS += src/backend/base/utils/log.o
 SERVER_OBJS += src/backend/base/utils/loglimit.o
 SERVER_OBJS += src/backend/base/utils/logline.o

@@ -8,8 +8,6 @@
  */
 #include "rusd.h"
 
-#include <time.h>
-
 #include "base/utils/units.h"
 
 bool
@@ -265,32 +263,4 @@ size_round(char buffer[UNITS_TEXT_SIZE], int64_t bytes)
 	(void) snprintf(buffer, UNITS_TEXT_SIZE, value < 10 ? "%.1f %s" : "%.0f %s", value,
 					units[unit]);
 	return buffer;
-}
-
-bool
-time_parse(const char *text, uint64_t *wall_ms)
-{
-	struct tm tm = {.tm_isdst = -1};
-	const char *rest = strptime(text, "%Y-%m-%d", &tm);
-	time_t seconds = -1;
-	int hours = 0, minutes = 0, length = 0;
-
-	if (rest != NULL && (*rest == ' ' || *rest == 'T'))
-		rest = strptime(rest + 1, "%H:%M:%S", &tm);
-	else
-		rest = NULL;
-	/* A time zone may follow: nothing for local time, "Z" for UTC, or a difference like "+01:00". */
-	if (rest != NULL && *rest == '\0')
-		seconds = mktime(&tm);
-	else if (rest != NULL && (strcmp(rest, "Z") == 0 ||
-							  ((*rest == '+' || *rest == '-') &&
-							   sscanf(rest + 1, "%2d:%2d%n", &hours, &minutes, &length) == 2 &&
-							   rest[1 + length] == '\0')))
-		seconds = timegm(&tm) - (hours * 60 + minutes) * 60 * (*rest == '-' ? -1 : 1);
-	/* A year such as 26 is before 1970. */
-	if (seconds < 0)
-		return false;
-	/* Changes within the second that the text names are included. */
-	*wall_ms = (uint64_t) seconds * 1000 + 999;
-	return true;
 }

@@ -11,8 +11,8 @@
 #include "base/ipc/root.h"
 #include "base/port/clock.h"
 #include "base/utils/config.h"
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
-#include "base/utils/units.h"
 #include "restorenotice.h"
 #include "storage/store/restored.h"
 
@@ -42,9 +42,9 @@ restore_is_recent(const RestoredRecord *record)
 static bool
 target_is_unused(const RestoredRecord *record)
 {
-	uint64_t target_ms;
+	uint64_t target_ms = instant_of_parameter(config.restore_to_time);
 
-	if (time_parse(config.restore_to_time, &target_ms))
+	if (target_ms != 0)
 		return target_ms != record->target_ms;
 	return config.restore_to_revision != 0 && config.restore_to_revision != record->target_revision;
 }

@@ -20,12 +20,6 @@ extern bool duration_parse(const char *text, int64_t *nanoseconds);
 /* Writes a time as Go's Duration.String does: "1h0m0s", "1.5s", "250µs", "0s". */
 extern const char *duration_format(char buffer[UNITS_TEXT_SIZE], int64_t nanoseconds);
 
-/*
- * Reads "2026-12-21 14:03:20" (local time) or RFC 3339 without a fraction.  The result is the last
- * millisecond of that second since 1970.
- */
-extern bool time_parse(const char *text, uint64_t *wall_ms);
-
 /* Reads a size: a decimal number of bytes, or a number followed by KiB, MiB, GiB or TiB. */
 extern bool size_parse(const char *text, int64_t *bytes);
 /* Writes the exact size, with the largest unit that divides it: "16MiB", "1536KiB". */

@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "base/activity/figures.h"
+#include "base/ipc/timelinefile.h"
 #include "base/ipc/waitevent.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"

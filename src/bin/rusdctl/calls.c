@@ -480,6 +480,7 @@ OWN(traffic, "Admin/Traffic", traffic_response, .repeatable = true);
 OWN(cancel, "Admin/Cancel", end_response, .is_serial = true);
 OWN(terminate, "Admin/Terminate", end_response, .is_serial = true);
 OWN(figures, "Admin/Figures", figures_response, .repeatable = true);
+OWN(revision_times, "Admin/RevisionTimes", revision_times_response, .repeatable = true);
 OWN(upgrade, "Admin/Upgrade", upgrade_response, .repeatable = true);
 OWN(finish_upgrade, "Admin/FinishUpgrade", upgrade_response);
 OWN(budget_set, "Admin/BudgetSet", budget_response);

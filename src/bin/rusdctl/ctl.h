@@ -324,7 +324,7 @@ extern const RpcMethod range_method, put_method, delete_method, txn_method, comp
 	follow_login_method, follow_users_method, follow_roles_method, usage_method, activity_method,
 	traffic_method, figures_method, cancel_method, terminate_method, upgrade_method,
 	finish_upgrade_method, learner_add_method, declare_method, budget_set_method,
-	budget_remove_method, budget_list_method, locks_method;
+	budget_remove_method, budget_list_method, locks_method, revision_times_method;
 
 /* ==== discovery.c ==== */
 
@@ -645,6 +645,10 @@ extern void expect_reply(const Answers *answers);
 /* Complains of each member that has not answered. */
 extern void complain_of_members(const Answers *answers);
 extern void close_members(MemberLink *members, size_t count);
+
+/* `term` is the highest of all answers, and `lag` tells how many entries are not applied yet. */
+extern const char *endpoint_state_of(const Etcdserverpb__StatusResponse *r, uint64_t term,
+									 uint64_t lag);
 
 extern const char *alarm_name(Etcdserverpb__AlarmType alarm);
 

@@ -220,8 +220,7 @@ explain_failure(const char *endpoint, const char *error)
 
 /* ---- the table ---- */
 
-/* `term` is the highest of all answers, and `lag` tells how many entries are not applied yet. */
-static const char *
+const char *
 endpoint_state_of(const Etcdserverpb__StatusResponse *r, uint64_t term, uint64_t lag)
 {
 	const char *state = "";

@@ -74,7 +74,7 @@ test_every_method(void **state)
 		"/rusdpb.Admin/Figures",      "/rusdpb.Admin/Upgrade",    "/rusdpb.Admin/FinishUpgrade",
 		"/rusdpb.Admin/Declare",      "/rusdpb.Admin/AddLearner", "/rusdpb.Admin/BudgetSet",
 		"/rusdpb.Admin/BudgetRemove", "/rusdpb.Admin/BudgetList", "/rusdpb.Admin/Locks",
-		"/rusdpb.Follow/Users",       "/rusdpb.Follow/Roles"};
+		"/rusdpb.Follow/Users",       "/rusdpb.Follow/Roles",     "/rusdpb.Admin/RevisionTimes"};
 	FILE *file = fopen("test/conformance/etcd-methods.tsv", "r");
 	char line[LINE_MAX_BYTES];
 	int found = 0;

@@ -547,6 +547,7 @@ static const Case cases[] = {
 	{.method = METHOD_CANCEL, .code = INVALID},
 	{.method = METHOD_TERMINATE, .code = INVALID},
 	{.method = METHOD_FIGURES},
+	{.method = METHOD_REVISION_TIMES},
 	{.method = METHOD_UPGRADE},
 	{.method = METHOD_FINISH_UPGRADE, .code = UNAVAILABLE},
 	{.method = METHOD_DECLARE, .code = INVALID},

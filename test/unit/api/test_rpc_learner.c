@@ -15,7 +15,8 @@
 
 /* What etcd's learners serve, and rusd's own methods of that kind. */
 static const MethodNumber always[] = {
-	METHOD_STATUS, METHOD_SNAPSHOT, METHOD_ACTIVITY, METHOD_LOCKS, METHOD_TRAFFIC, METHOD_FIGURES,
+	METHOD_STATUS,  METHOD_SNAPSHOT, METHOD_ACTIVITY,       METHOD_LOCKS,
+	METHOD_TRAFFIC, METHOD_FIGURES,  METHOD_REVISION_TIMES,
 };
 
 /* These change no data of the cluster.  MemberList is missing: see intercept.c. */

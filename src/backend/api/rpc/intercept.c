@@ -32,6 +32,7 @@ served_by_learner(const RpcCall *call)
 		case METHOD_LOCKS:
 		case METHOD_TRAFFIC:
 		case METHOD_FIGURES:
+		case METHOD_REVISION_TIMES:
 			return true;
 		case METHOD_RANGE:
 			return config.learner_serves ||

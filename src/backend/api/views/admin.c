@@ -10,6 +10,8 @@
 #include "api/rpc/connection.h"
 #include "api/services/services.h"
 #include "base/activity/figures.h"
+#include "base/activity/metrics.h"
+#include "base/ipc/condition.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/slot.h"
 #include "base/ipc/terminate.h"
@@ -19,6 +21,7 @@
 #include "base/utils/log.h"
 #include "base/utils/utf8.h"
 #include "storage/store/usage.h"
+#include "timeline_int.h"
 
 /* gRPC status codes. */
 #define INVALID_ARGUMENT 3
@@ -385,6 +388,27 @@ add_hour(Rusdpb__FiguresResponse *response, StatisticsBuffer *buffer, uint64_t s
 	}
 }
 
+static void
+fill_archive(const Rpc *rpc, Rusdpb__FiguresArchive *archive)
+{
+	static const Condition worst_last[] = {CONDITION_ARCHIVE_BEHIND, CONDITION_ARCHIVE_FAILING,
+										   CONDITION_ARCHIVE_STOPPED, CONDITION_SUPERSEDED};
+	const ShmLayout *layout = &rpc->shm->layout;
+	const BackendArea *area = rpc->shm->areas[shm_end_of_backends(layout) + layout->compare_slots];
+	const char *state = "ok";
+	Conditions conditions;
+
+	conditions_read(rpc->shm, rpc->now_ns, &conditions);
+	for (size_t i = 0; i < lengthof(worst_last); i++)
+		if (conditions.is_raised[worst_last[i]])
+			state = condition_name(worst_last[i]);
+	rusdpb__figures_archive__init(archive);
+	archive->state = (char *) (uintptr_t) state;
+	archive->revision = (int64_t) atomic_load(&area->gauges[GAUGE_ARCHIVE_REVISION]);
+	archive->time_ms = atomic_load(&area->gauges[GAUGE_ARCHIVE_REVISION_TIME]) * 1000;
+	archive->waiting_bytes = atomic_load(&area->gauges[GAUGE_ARCHIVE_WAITING]);
+}
+
 Status
 admin_figures(RpcCall *call)
 {
@@ -393,8 +417,9 @@ admin_figures(RpcCall *call)
 	StatisticsBuffer *buffer = arena_alloc(&call->arena, sizeof(*buffer));
 	uint64_t now = clock_os.wall_ns(&clock_os) / NS_PER_HOUR;
 	Etcdserverpb__ResponseHeader header;
+	Rusdpb__FiguresArchive archive;
 
-	if (buffer == NULL)
+	if (buffer == NULL || figures_add_deletes(call, request->since_ms, &response) != RUSD_OK)
 		return RUSD_MEMORY_EXCEEDED;
 	for (uint64_t number = now - FIGURES_HOURS + 1; number <= now; number++)
 	{
@@ -405,6 +430,12 @@ admin_figures(RpcCall *call)
 	}
 	header_fill_now(call->rpc, &header);
 	response.header = &header;
+	response.version = (char *) (uintptr_t) RUSD_VERSION_STRING;
+	if (config_archives() && call->rpc->shm->layout.archiver_slots > 0)
+	{
+		fill_archive(call->rpc, &archive);
+		response.archive = &archive;
+	}
 	response.steps = buffer->step_list;
 	response.warnings = buffer->warning_list;
 	return call_answer_message(call, &response.base);

@@ -5,3 +5,4 @@ SERVER_OBJS += src/backend/api/views/slow.o
 SERVER_OBJS += src/backend/api/views/upgrade.o
 SERVER_OBJS += src/backend/api/views/declare.o
 SERVER_OBJS += src/backend/api/views/locks.o
+SERVER_OBJS += src/backend/api/views/timeline.o

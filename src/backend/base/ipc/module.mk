@@ -13,3 +13,5 @@ SERVER_OBJS += src/backend/base/ipc/interest.o
 SERVER_OBJS += src/backend/base/ipc/interests.o
 SERVER_OBJS += src/backend/base/ipc/cputhrottle.o
 SERVER_OBJS += src/backend/base/ipc/condition.o
+SERVER_OBJS += src/backend/base/ipc/timeline.o
+SERVER_OBJS += src/backend/base/ipc/timelinefile.o

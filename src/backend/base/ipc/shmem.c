@@ -31,6 +31,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/shmem.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
 #include "shmem_int.h"
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/activity/figures.h"
+#include "base/ipc/timelinefile.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"

@@ -18,12 +18,14 @@
 #include "base/ipc/process.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/timelinefile.h"
 #include "base/port/crc32c.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
 #include "collector_int.h"
 #include "monitoring/collector/collector.h"
 #include "storage/pagecache/page.h"
+#include "storage/wal/recovery.h"
 
 /* ==== the statistics file ==== */
 
@@ -68,15 +70,21 @@ hour_checksum(const FiguresHour *hour)
 
 /* Logs an error once, until a write succeeds or a different error occurs. */
 static void
-report_status(FiguresFile *file, Status status)
+report_file_status(const char *name, Status *complaint, Status status)
 {
-	if (status == file->complaint)
+	if (status == *complaint)
 		return;
-	file->complaint = status;
+	*complaint = status;
 	if (status != RUSD_OK)
 		log_warn("could not write the statistics file, so new statistics are kept only in memory: "
 				 "check the file's owner and free disk space",
-				 LOG_TEXT("file", FIGURES_FILE), LOG_TEXT("error", status_text(status)));
+				 LOG_TEXT("file", name), LOG_TEXT("error", status_text(status)));
+}
+
+static void
+report_status(FiguresFile *file, Status status)
+{
+	report_file_status(FIGURES_FILE, &file->complaint, status);
 }
 
 static void
@@ -502,6 +510,8 @@ typedef struct Collector
 	uint64_t saved_ns;           /* when it was last saved, by the monotonic clock */
 	uint64_t saved_activity;     /* figures_activity() at that time */
 	uint32_t logged_quota_stage; /* see quota_stage() */
+	TimelineSaved timeline;
+	Status timeline_complaint;
 } Collector;
 
 static void
@@ -510,6 +520,20 @@ save(Collector *collector, bool is_final)
 	figures_save(&collector->file, my_shm->figures, collector->hour, is_final);
 	collector->saved_activity = is_final ? 0 : figures_activity(collector->hour);
 	collector->saved_ns = clock_os.monotonic_ns(&clock_os);
+}
+
+/* If the applier is writing, the next round catches up. */
+static void
+save_timeline(Collector *collector)
+{
+	TimelineOwner owner = {.member_id = my_shm->recovered->member_id};
+	Status status;
+
+	if (!shm_history_read(my_shm, &owner.history))
+		return;
+	status = timeline_save(my_fs, my_shm->timeline, &owner, &collector->timeline);
+	if (status != RUSD_AGAIN)
+		report_file_status(TIMELINE_FILE, &collector->timeline_complaint, status);
 }
 
 static void
@@ -529,6 +553,7 @@ collect(Collector *collector)
 			save(collector, true);
 		collector->hour = figures_hour(my_shm->figures, now);
 	}
+	save_timeline(collector);
 	before = collector->hour->total;
 	(void) collector_add_traffic(my_shm, collector->hour);
 	traffic = traffic_sum_since(&collector->hour->total, &before);

@@ -1047,6 +1047,22 @@ extern uint64_t stalls_applied_index(const Consensus *c);
 extern bool stalls_is_lagging(const Consensus *c);
 extern void stalls_take_heartbeat(Consensus *c, const RaftMessage *heartbeat);
 
+/* ==== lateness.c: commits of which this member learns late ==== */
+
+typedef struct Lateness
+{
+	uint64_t commit_index;
+	uint64_t current_ns; /* this member has all that was committed at that time; 0: never */
+	/* It will be current as of target_ns once it has committed target_index.  0: no target. */
+	uint64_t target_ns;
+	uint64_t target_index;
+	uint64_t heard_ns;   /* the latest message from the leader, or to this leader */
+	uint64_t trusted_ns; /* until then, messages may have waited in a buffer */
+} Lateness;
+
+/* Call it after a step of the core, before its commit position is published. */
+extern void lateness_step(Consensus *c, const RaftEvent *event, RaftRole role_before);
+
 /* ==== blackhole.c: paths that carry heartbeats, but no entries or proposals ==== */
 
 typedef struct PathState
@@ -1302,6 +1318,7 @@ struct Consensus
 	Takeover takeover;
 	Health health;
 	Stalls stalls;
+	Lateness lateness;
 	BlackHole blackhole;
 	Tell tell;
 	Compactor compactor;

@@ -361,6 +361,8 @@ core_step(Consensus *c, const RaftEvent *event)
 
 	raft_update_reset(update);
 	raft_step(&c->raft, event, update);
+	if (event->kind != RAFT_PROPOSE)
+		lateness_step(c, event, role_before);
 	if (unlikely(event->kind == RAFT_CONFIRM))
 	{
 		confirm_begun(c, update->read_id);

@@ -22,3 +22,4 @@ SERVER_OBJS += src/backend/replication/consensus/reserve.o
 SERVER_OBJS += src/backend/replication/consensus/rootauth.o
 SERVER_OBJS += src/backend/replication/consensus/stalls.o
 SERVER_OBJS += src/backend/replication/consensus/tell.o
+SERVER_OBJS += src/backend/replication/consensus/lateness.o

@@ -195,6 +195,7 @@ drop_slot(void *arg, uint32_t slot)
 		applier->later[i].dropped |= applier->later[i].slot == slot;
 	interests_forget_slot(applier->interests, slot);
 	locks_forget_slot(applier->shm, slot);
+	deletes_forget_slot(applier, slot);
 }
 
 void

@@ -119,7 +119,8 @@ applier_create(Shm *shm, FileOps *fs, const ClockOps *clock, PageAccess access, 
 	applier->fs = fs;
 	applier->access = access;
 	applier->removal_unknown = true;
-	status = version_file_read(fs, &applier->version);
+	applier->deletes = deletes_create();
+	status = applier->deletes != NULL ? version_file_read(fs, &applier->version) : RUSD_NO_MEMORY;
 	/* A member that exists only in memory has no version file. */
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		status = interests_create(shm, &applier->interests);
@@ -155,6 +156,7 @@ applier_destroy(Applier *applier)
 	interests_destroy(applier->interests);
 	free(applier->install.incoming);
 	free(applier->later);
+	free(applier->deletes);
 	reply_queues_free(&applier->replies);
 	free(applier);
 }
@@ -213,6 +215,7 @@ apply_record(Applier *applier, const WalRecord *record, uint64_t *now)
 {
 	const WalRecordHeader *header = &record->header;
 	uint64_t applied = store_root(applier->store)->applied_index;
+	int64_t revision = store_root(applier->store)->revision;
 	EntryHeader entry = {{0}, 0, 0};
 	ApplyResult result;
 	uint64_t began = *now;
@@ -240,6 +243,11 @@ apply_record(Applier *applier, const WalRecord *record, uint64_t *now)
 				  LOG_UNSIGNED("next-index", header->index));
 		return RUSD_DAMAGED;
 	}
+	/* A new leader may have replaced the end of the WAL that this process began with. */
+	if (unlikely(!applier->times.has_begun) &&
+		(header->index > applier->shm->recovered->last_index ||
+		 header->term > applier->shm->recovered->last_term))
+		times_begin(applier, applier->batch_began_ns);
 	refused = header->kind == ENTRY_MEMBER && !change_configuration(applier, record);
 	status = store_apply(applier->store, refused ? ENTRY_EMPTY : header->kind, header->index,
 						 header->term, record->payload, refused ? sizeof(entry) : header->length,
@@ -265,6 +273,11 @@ apply_record(Applier *applier, const WalRecord *record, uint64_t *now)
 	applier->log_position = record->end;
 	answer_add(applier, &entry, &result);
 	*now = applier->clock->monotonic_ns(applier->clock);
+	if (applier->times.has_begun && result.revision != revision)
+	{
+		times_note_entry(applier, record);
+		deletes_note_entry(applier, record, &entry, applier->batch_began_ns, *now);
+	}
 	if (unlikely(*now - began > slow_ns && slow_ns != 0))
 		warn_slow(applier, record, *now - began, slow_ns);
 	return RUSD_OK;
@@ -348,7 +361,7 @@ apply_batch(Applier *applier, bool *did)
 		wal_buffers_let_go(applier->shm);
 		return RUSD_OK;
 	}
-	began = now = applier->clock->monotonic_ns(applier->clock);
+	began = now = applier->batch_began_ns = applier->clock->monotonic_ns(applier->clock);
 	for (; ((entries < BATCH_ENTRIES && bytes < BATCH_BYTES) ||
 			replay_goes_on(applier, now - began)) &&
 		   !frames_are_full(applier->shm);
@@ -377,6 +390,7 @@ apply_batch(Applier *applier, bool *did)
 		applier->wal_is_unreadable = status != RUSD_NO_MEMORY;
 		return status;
 	}
+	times_end_batch(applier, began, now);
 	if (entries > 0)
 		publish_batch(applier);
 	else /* the reader has passed records that need not be applied */
@@ -570,8 +584,14 @@ step(Applier *applier)
 		status = stay_paused(applier, pause, &did);
 	else if (status == RUSD_OK && !install_is_under_way(applier))
 	{
+		/* The last checkpoint causes a step, and the collector saves its records after that. */
+		bool is_stopping =
+			atomic_load_explicit(&applier->shm->requests->stop_wanted, memory_order_relaxed) != 0;
+
 		if (all)
 			store_log_lock_waits(applier->store, now);
+		if (all || is_stopping)
+			deletes_flush(applier, now, is_stopping);
 		status = applier_work(applier, now, &did);
 	}
 	if (status != RUSD_OK)

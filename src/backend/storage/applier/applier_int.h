@@ -12,6 +12,8 @@
 #include "base/ipc/replyqueue.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
+#include "base/ipc/timelinefile.h"
+#include "base/utils/tokenbucket.h"
 #include "storage/applier/applier.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/store.h"
@@ -62,6 +64,25 @@ typedef enum InstallPhase
 	INSTALL_READERS, /* until nobody reads the old state */
 	INSTALL_PAGER    /* until no frame is being loaded */
 } InstallPhase;
+
+/* For times.c. */
+typedef struct RevisionTimes
+{
+	TimelineOwner file_owner;
+	uint64_t file_epoch;
+	uint64_t epochs;    /* how many this process has drawn */
+	bool has_begun;     /* the replay is over, and the timeline matches the store */
+	int64_t revision;   /* the newest one that is recorded */
+	uint64_t opened_ms; /* of the newest span; 0: it must not grow */
+	bool is_wide;       /* its bounds were SPAN_MS or more apart even then */
+	TokenBucket spans;
+	/* The first entry of this batch that has changed the revision; 0: none. */
+	uint64_t first_index;
+	uint64_t first_position;
+	bool has_copies; /* the batch has revisions of another cluster */
+} RevisionTimes;
+
+typedef struct DeleteLog DeleteLog;
 
 struct Applier
 {
@@ -141,6 +162,9 @@ struct Applier
 	uint32_t defragment_failures; /* the number of checkpoints that had no room */
 	uint64_t defragment_end;      /* the value of pages_end when the pass began */
 	uint64_t defragment_free;     /* the same of pages_free */
+	RevisionTimes times;
+	DeleteLog *deletes;
+	uint64_t batch_began_ns;
 	Answer answers[BATCH_ENTRIES];
 	uint32_t answer_count;
 	ReplyQueues replies;
@@ -262,6 +286,37 @@ extern bool install_is_under_way(const Applier *applier);
  * case every pin counts as overdue.
  */
 extern bool install_waits_for_readers(const Applier *applier, uint64_t now, uint64_t patience_ns);
+
+/* The following functions are in times.c. */
+/* Reads the timeline's file.  Call it before the first step. */
+extern void applier_load_times(Applier *applier);
+/*
+ * Call it before anything is applied that the WAL lacked at the start.  Keeps only those times from
+ * the file that belong to the store's revisions.  Later calls do nothing.
+ */
+extern void times_begin(Applier *applier, uint64_t began_ns);
+/* Records that the store's newest revisions happened at unknown times before `began_ns`. */
+extern void times_skip(Applier *applier, uint64_t began_ns);
+/* For an entry that has changed the revision. */
+extern void times_note_entry(Applier *applier, const WalRecord *record);
+/* Call it before the batch is published.  Its entries were committed by `began_ns`. */
+extern void times_end_batch(Applier *applier, uint64_t began_ns, uint64_t now_ns);
+/* Returns a monotonic time before which the entry was not committed, or 0 if none is known. */
+extern uint64_t times_earliest_ns(const Applier *applier, uint64_t index, uint64_t position,
+								  uint64_t now_ns);
+/* Converts a monotonic time. */
+extern uint64_t times_wall_ms(const Applier *applier, uint64_t then_ns, uint64_t now_ns);
+
+/* The following functions are in deletes.c. */
+/* Returns NULL if out of memory.  free() destroys the result. */
+extern DeleteLog *deletes_create(void);
+/* For an entry that has just changed the revision, in a batch that began at `began_ns`. */
+extern void deletes_note_entry(Applier *applier, const WalRecord *entry, const EntryHeader *header,
+							   uint64_t began_ns, uint64_t now_ns);
+/* Remembers the client of a dead slot, whose requests may still be committed. */
+extern void deletes_forget_slot(Applier *applier, uint32_t slot);
+/* Records bursts that have ended and what the rate limit has delayed, or all if `is_final`. */
+extern void deletes_flush(Applier *applier, uint64_t now_ns, bool is_final);
 
 /* In holders.c.  Finds backends that hold pages which others need. */
 extern void holders_step(Applier *applier, uint64_t now);

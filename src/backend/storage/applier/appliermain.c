@@ -107,6 +107,7 @@ applier_main(void)
 	exit_if_page_is_corrupt(NULL, status);
 	if (status != RUSD_OK)
 		log_stop("could not open the store", LOG_TEXT("error", status_text(status)));
+	applier_load_times(applier);
 	if (config_gate("CompactHashCheck"))
 		whole_hash_most_bytes = UINT64_MAX;
 	for (;;)

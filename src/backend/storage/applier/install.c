@@ -226,8 +226,10 @@ install_take_over(Applier *applier)
 	const InstallOrder *order = &applier->install.order;
 	/* After a repair the reader resumes where it paused, and skips the snapshot's entries. */
 	uint64_t position = order->keeps_log ? wal_reader_position(applier->reader) : order->log_begin;
+	uint64_t now = applier->clock->monotonic_ns(applier->clock);
 	Status status;
 
+	times_begin(applier, now);
 	page_drop_file(shm);
 	store_destroy(applier->store);
 	applier->store = NULL;
@@ -260,6 +262,7 @@ install_take_over(Applier *applier)
 	applier->lacking = 0;
 	applier->configuration = incoming->header.configuration;
 	shm_configuration_write(shm, &applier->configuration);
+	times_skip(applier, now);
 	interests_match_all(applier->interests, store_root(applier->store)->revision);
 	interests_note(applier->interests);
 	(void) store_publish(applier->store);

@@ -8,3 +8,5 @@ SERVER_OBJS += src/backend/storage/applier/holders.o
 SERVER_OBJS += src/backend/storage/applier/install.o
 SERVER_OBJS += src/backend/storage/applier/memory.o
 SERVER_OBJS += src/backend/storage/applier/warming.o
+SERVER_OBJS += src/backend/storage/applier/times.o
+SERVER_OBJS += src/backend/storage/applier/deletes.o

@@ -9,6 +9,7 @@
 
 #include "base/ipc/locks.h"
 #include "base/ipc/root.h"
+#include "base/ipc/timeline.h"
 #include "base/port/clock.h"
 #include "base/port/fault.h"
 #include "base/utils/tokenbucket.h"
@@ -172,6 +173,7 @@ struct Store
 	int64_t main;           /* the revision of its changes */
 	uint64_t sub;           /* how many changes it has made so far */
 	bool imports_compacted; /* the version being imported needs no history record */
+	DeletedKeys deleted;
 	Scratch key;
 	Scratch value;
 	Compressor *compressor; /* NULL until a value is compressed */

@@ -87,6 +87,7 @@ RUSD_METHOD(BUDGET_SET, "rusdpb.Admin", "BudgetSet", UNARY, rusdpb__budget_set_r
 RUSD_METHOD(BUDGET_REMOVE, "rusdpb.Admin", "BudgetRemove", UNARY, rusdpb__budget_remove_request, admin_budget_remove, NEWEST(ADMIN), ADMIN)
 RUSD_METHOD(BUDGET_LIST, "rusdpb.Admin", "BudgetList", UNARY, rusdpb__budget_list_request, admin_budget_list, NEWEST(ADMIN), NONE)
 RUSD_METHOD(LOCKS, "rusdpb.Admin", "Locks", UNARY, rusdpb__locks_request, admin_locks, ADMIN, NONE)
+RUSD_METHOD(REVISION_TIMES, "rusdpb.Admin", "RevisionTimes", UNARY, rusdpb__revision_times_request, admin_revision_times, USER, NONE)
 RUSD_METHOD(HEALTH_CHECK, "grpc.health.v1.Health", "Check", UNARY, grpc__health__v1__health_check_request, health_check, NOBODY, NONE)
 RUSD_METHOD(HEALTH_LIST, "grpc.health.v1.Health", "List", UNARY, grpc__health__v1__health_list_request, health_list, NOBODY, NONE)
 RUSD_METHOD(HEALTH_WATCH, "grpc.health.v1.Health", "Watch", SERVER_STREAM, grpc__health__v1__health_check_request, health_watch, NOBODY, NONE)

@@ -102,6 +102,8 @@ RUSD_REGION(frame_states, _Atomic uint8_t, READ, "applier", layout->frame_count,
 RUSD_REGION(vacated_pages, _Atomic uint64_t, READ, "checkpointer sets, applier clears",
 			(layout->frame_count / 64 + 1) * sizeof(uint64_t),
 			"a bit for each page that has left its frame")
+RUSD_REGION(timeline, struct Timeline, READ, "applier, raft", sizeof(struct Timeline),
+			"when revisions happened, and large deletes; ipc/timeline.h")
 RUSD_REGION(ended_traffic, EndedTraffic, READ, "postmaster", sizeof(EndedTraffic),
 			"what clients had read and written when their connections ended; ipc/traffic.h")
 RUSD_REGION(

@@ -52,5 +52,6 @@ RUSD_FILE(DAMAGED_FILE, "", OWN, "previous data file", "`--corrupt-mend`", "unti
 RUSD_FILE(CORRUPT_FILE, "", OWN, "pages that failed verification", "server", "until they are repaired")
 RUSD_FILE(SCRUB_FILE, "", OWN, "progress of the background scrub", "checkpointer", "permanent")
 RUSD_FILE(FIGURES_FILE, "", OWN, "statistics of the last week", "collector", "permanent")
+RUSD_FILE(TIMELINE_FILE, "", OWN, "times of revisions, and large deletes", "collector", "permanent")
 RUSD_FILE("fixtures", "", SHARED, "generated certificates; next to `member`", "`--auto-tls`, `--peer-auto-tls`", "permanent")
 #undef RUSD_FILE

@@ -351,6 +351,15 @@ extern int64_t store_old_revision(const Store *store, uint64_t now_ms, uint64_t 
 /* Returns the number that the next store_publish() will return. */
 extern uint64_t store_next_root(const Store *store);
 extern const RootState *store_root(const Store *store);
+/* Like store_root(), these include entries that are not published yet. */
+extern const RootHistory *store_history(const Store *store);
+/* Leaves an empty text if there is no such user, or the name cannot be read. */
+extern void store_user_name(Store *store, uint32_t number, char *name, size_t size);
+
+/* A delete of this many keys is recorded (applier/deletes.c). */
+#define LARGE_DELETE_KEYS 100
+/* What the last entry has deleted (ipc/timeline.h).  A lease with fewer keys does not count. */
+extern const struct DeletedKeys *store_deleted(const Store *store);
 /* Returns the level of the cluster after the entries that were applied so far. */
 extern uint32_t store_level(const Store *store);
 /* Notes what a member says about itself.  An alarm that a client has raised for it stays. */

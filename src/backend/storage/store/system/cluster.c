@@ -199,6 +199,12 @@ store_read_history(const Snapshot *snapshot, RootHistory *history)
 	return tree_read_value(snapshot->access, &cell, 0, history, sizeof(*history), &hint);
 }
 
+const RootHistory *
+store_history(const Store *store)
+{
+	return &store->lineage;
+}
+
 Status
 lineage_load(Store *store)
 {

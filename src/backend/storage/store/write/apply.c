@@ -265,6 +265,7 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	store->main = store->state.revision + 1;
 	store->sub = 0;
 	store->user = 0;
+	store->deleted.count = 0;
 	store->checks_budgets = (header->flags & ENTRY_CHECKS_BUDGETS) != 0;
 	result->status = alarm_verdict(store, found, &body);
 	if (unlikely(store->auth.enabled || is_standby_login(store, kind)) && found->is_judged &&
@@ -297,4 +298,24 @@ store_apply(Store *store, uint32_t kind, uint64_t index, uint64_t term, const ui
 	store->state.applied_term = term;
 	result->revision = store->state.revision;
 	return RUSD_OK;
+}
+
+const DeletedKeys *
+store_deleted(const Store *store)
+{
+	return &store->deleted;
+}
+
+void
+store_user_name(Store *store, uint32_t number, char *name, size_t size)
+{
+	Arena arena = {0};
+	Snapshot snapshot;
+	Bytes found;
+
+	store_building(store, &snapshot);
+	name[0] = '\0';
+	if (auth_user_name(&snapshot, number, &arena, &found) == RUSD_OK && found.length > 0)
+		(void) snprintf(name, size, "%.*s", (int) Min(found.length, size), found.data);
+	arena_destroy(&arena);
 }

@@ -157,8 +157,8 @@ next_live(Store *store, Bytes key, Bytes range_end, bool after, TreeCell *cell, 
  * deleted key has the weight 0, and the search for the next key skips all keys with this weight at
  * once.  So the search does not get slower as more keys are deleted.
  */
-Status
-store_delete_range(Store *store, Bytes key, Bytes range_end, uint64_t *deleted)
+static Status
+delete_live_keys(Store *store, Bytes key, Bytes range_end, uint64_t *deleted)
 {
 	Bytes found = {0};
 	TreeCell cell;
@@ -184,6 +184,16 @@ store_delete_range(Store *store, Bytes key, Bytes range_end, uint64_t *deleted)
 		*deleted += 1;
 	}
 	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
+store_delete_range(Store *store, Bytes key, Bytes range_end, uint64_t *deleted)
+{
+	Status status = delete_live_keys(store, key, range_end, deleted);
+
+	if (status == RUSD_OK && *deleted > 0)
+		deleted_keys_add(&store->deleted, key, range_end, *deleted);
+	return status;
 }
 
 /* ---- entries ---- */

@@ -106,6 +106,33 @@ delete_keys(Store *store, const LeaseState *lease)
 	return status == RUSD_OK ? lease_forget_keys(store, lease) : status;
 }
 
+/* Adds the lease's key at `position` to store->deleted, where it stands for `count` keys. */
+static Status
+note_lease_key(Store *store, int64_t id, uint64_t position, uint64_t count)
+{
+	Snapshot snapshot;
+	LeaseKeys keys;
+	Bytes key;
+	Status status;
+
+	store_building(store, &snapshot);
+	status = lease_keys_nth(&keys, &snapshot, id, position);
+	if (status == RUSD_OK)
+		status = lease_copy_key(&keys, &store->key, &key);
+	if (status == RUSD_OK)
+		deleted_keys_add(&store->deleted, key, (Bytes){0}, count);
+	return status;
+}
+
+static Status
+note_lease_range(Store *store, const LeaseState *lease)
+{
+	Status status = note_lease_key(store, lease->id, 0, 1);
+
+	return status == RUSD_OK ? note_lease_key(store, lease->id, lease->keys - 1, lease->keys - 1)
+							 : status;
+}
+
 Status
 apply_lease_revoke(Store *store, const EntryBody *body, ApplyResult *result)
 {
@@ -125,7 +152,9 @@ apply_lease_revoke(Store *store, const EntryBody *body, ApplyResult *result)
 	if (revoke->granted_at != 0)
 		count(store->access.area, COUNTER_KEYS_EXPIRED, lease.keys);
 	leases_remove(store->shm, revoke->id);
-	status = delete_keys(store, &lease);
+	status = lease.keys >= LARGE_DELETE_KEYS ? note_lease_range(store, &lease) : RUSD_OK;
+	if (status == RUSD_OK)
+		status = delete_keys(store, &lease);
 	return status == RUSD_OK ? lease_remove_record(store, revoke->id) : status;
 }
 

@@ -302,7 +302,7 @@ def test_lost_quorum(command: str, ctl: str, program: str) -> None:
 
 def test_leader_changes(command: str, ctl: str, program: str) -> None:
     def changes() -> int:
-        return int(re.search(r"<li>(\d+) leader changes", told(command, ctl, anyone))[1])
+        return int(re.search(r"<li>(\d+) leader changes?,", told(command, ctl, anyone))[1])
 
     def leaders() -> set[str]:
         """Who has led, by the marks in the chart of events."""

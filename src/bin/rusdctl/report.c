@@ -19,7 +19,9 @@
 typedef struct ReportMember
 {
 	const char *name;
-	const Rusdpb__FiguresResponse *stats; /* NULL if the member did not respond */
+	uint64_t id;
+	const Rusdpb__FiguresResponse *stats;       /* NULL if the member did not respond */
+	const Etcdserverpb__StatusResponse *status; /* likewise */
 } ReportMember;
 
 typedef struct Report
@@ -29,6 +31,7 @@ typedef struct Report
 	bool failed;      /* a member did not respond, or returned an error */
 	uint64_t from_ms; /* the time axis of all charts */
 	uint64_t to_ms;
+	List deletes; /* of Rusdpb__FiguresDelete, the newest first */
 } Report;
 
 /* Members report statistics in steps of MS_PER_STEP.  Each step is one point of a chart. */
@@ -55,6 +58,13 @@ typedef struct Chart
 #define SLOW_SYNC_NS UINT64_C(128000000)
 
 static void print_html(const char *text);
+
+/* Returns a text such as "1 key" or "2 keys". */
+static const char *
+count_text(uint64_t count, const char *noun)
+{
+	return ctl_printf("%" PRIu64 " %s%s", count, noun, count == 1 ? "" : "s");
+}
 
 /* ==== charts ==== */
 
@@ -233,7 +243,7 @@ print_event_chart(const Report *report)
 				print_mark(report, step, &leads, "it was the leader");
 			if (step->warnings > 0)
 				print_mark(report, step, &warned,
-						   ctl_printf("%" PRIu64 " warnings in the log", step->warnings));
+						   ctl_printf("%s in the log", count_text(step->warnings, "warning")));
 			if (step->slowest_sync_ns > SLOW_SYNC_NS)
 				print_mark(report, step, &slow,
 						   ctl_printf("a WAL sync took %s",
@@ -364,6 +374,22 @@ static const Chart charts[] = {
 
 /* ---- findings ---- */
 
+/* Prints nothing if the keys cannot be counted. */
+static void
+print_key_count(void)
+{
+	Rusdpb__UsageRequest request = RUSDPB__USAGE_REQUEST__INIT;
+	const Rusdpb__UsageResponse *usage;
+	const char *why;
+	int status;
+
+	request.live_only = true;
+	usage = ctl_attempt(&usage_method, &request.base, &status, &why);
+	if (usage != NULL && usage->total != NULL && usage->header != NULL)
+		printf("<li>%s at revision %" PRId64 ".</li>\n", count_text(usage->total->keys, "key"),
+			   usage->header->revision);
+}
+
 /* Prefixes of the log messages that show a witness voting, or unable to. */
 static const char *const witness_messages[] = {
 	"this member serves alone", "waiting for a member, which", "the witness does not answer",
@@ -391,7 +417,7 @@ print_witness_findings(const ReportMember *member)
 			continue;
 		printf("<li><bdi>");
 		print_html(member->name);
-		printf("</bdi> logged %" PRIu64 " times, most recently around %s: ", lines,
+		printf("</bdi> logged %s, most recently around %s: ", count_text(lines, "time"),
 			   time_text(last->time_ms));
 		print_html(last->message);
 		puts(".</li>");
@@ -417,6 +443,9 @@ print_findings(const Report *report)
 	uint64_t changes = 0, warnings = 0;
 
 	puts("<ul>");
+	print_key_count();
+	if (report->deletes.count > 0)
+		printf("<li>%s, listed below.</li>\n", count_text(report->deletes.count, "large delete"));
 	for (size_t i = 0; i < report->count; i++)
 	{
 		const ReportMember *member = &report->members[i];
@@ -451,8 +480,176 @@ print_findings(const Report *report)
 		printf("</bdi> was slow: a WAL sync took %s, around %s.</li>\n",
 			   format_maximum(UNIT_NS, (double) worst->slowest_sync_ns), time_text(worst->time_ms));
 	}
-	printf("<li>%" PRIu64 " leader changes, %" PRIu64 " warnings in the logs.</li>\n</ul>\n",
-		   changes, warnings);
+	printf("<li>%s, %s in the logs.</li>\n</ul>\n", count_text(changes, "leader change"),
+		   count_text(warnings, "warning"));
+}
+
+/* ---- members ---- */
+
+/* Returns a time such as "21 Dec 01:00:05". */
+static const char *
+seconds_text(uint64_t ms)
+{
+	return ctl_printf("%s:%02" PRIu64, time_text(ms), ms / 1000 % 60);
+}
+
+static const char *
+archive_text(const Rusdpb__FiguresResponse *stats)
+{
+	const Rusdpb__FiguresArchive *archive = stats->archive;
+	const char *text;
+
+	if (archive == NULL)
+		return *stats->version != '\0' ? "off" : "unknown";
+	text = archive->state;
+	if (archive->revision != 0)
+		text = ctl_printf("%s, up to revision %" PRId64, text, archive->revision);
+	if (archive->time_ms != 0)
+		text = ctl_printf("%s (%s)", text, seconds_text(archive->time_ms));
+	if (archive->waiting_bytes != 0)
+		text = ctl_printf("%s, %s waiting", text, human_bytes(archive->waiting_bytes));
+	return text;
+}
+
+/* `term` and `index` are the highest of all members. */
+static void
+print_member(const ReportMember *member, uint64_t term, uint64_t index)
+{
+	const Etcdserverpb__StatusResponse *status = member->status;
+
+	printf("<tr>");
+	print_html_cell(member->name);
+	if (status == NULL)
+	{
+		puts("<td></td><td>no response</td><td colspan=4></td></tr>");
+		return;
+	}
+	print_html_cell(status->leader == member->id ? "leader"
+					: status->islearner          ? "learner"
+												 : "follower");
+	print_html_cell(endpoint_state_of(status, term, index - Min(index, status->raftappliedindex)));
+	print_html_cell(*member->stats->version != '\0' ? member->stats->version : "unknown");
+	print_html_cell(human_bytes((uint64_t) status->dbsizeinuse));
+	print_html_cell(status->dbsizequota > 0 ? human_bytes((uint64_t) status->dbsizequota) : "none");
+	printf("<td class=text>");
+	print_html(archive_text(member->stats));
+	puts("</td></tr>");
+}
+
+static void
+print_members(const Report *report)
+{
+	uint64_t term = 0, index = 0;
+
+	for (size_t i = 0; i < report->count; i++)
+	{
+		const Etcdserverpb__StatusResponse *status = report->members[i].status;
+
+		term = Max(term, status != NULL ? status->raftterm : 0);
+		index = Max(index, status != NULL ? status->raftindex : 0);
+	}
+	puts("<div class=table><table><tr><th>member</th><th>role</th><th>state</th><th>version</th>"
+		 "<th>in use</th><th>quota</th><th class=text>archive</th></tr>");
+	for (size_t i = 0; i < report->count; i++)
+		print_member(&report->members[i], term, index);
+	puts("</table></div>");
+}
+
+/* ---- large deletes ---- */
+
+/* Orders by revision, the newest first, and then the most complete record first. */
+static int
+compare_deletes(const void *a, const void *b)
+{
+	const Rusdpb__FiguresDelete *x = *(void *const *) a, *y = *(void *const *) b;
+
+	if (x->revision != y->revision)
+		return x->revision < y->revision ? 1 : -1;
+	return 2 * ((*y->address != '\0') - (*x->address != '\0')) + (y->time_ms != 0) -
+		   (x->time_ms != 0);
+}
+
+/* Every member records a delete, but only the one that received it knows the client. */
+static List
+merge_deletes(const Report *report)
+{
+	List all = {0};
+	size_t kept = 0;
+
+	for (size_t i = 0; i < report->count; i++)
+	{
+		const Rusdpb__FiguresResponse *stats = report->members[i].stats;
+
+		for (size_t k = 0; stats != NULL && k < stats->n_deletes; k++)
+			append(&all, stats->deletes[k]);
+	}
+	if (all.count > 0)
+		qsort(all.items, all.count, sizeof(*all.items), compare_deletes);
+	for (size_t i = 0; i < all.count; i++)
+		if (kept == 0 || ((const Rusdpb__FiguresDelete *) all.items[kept - 1])->revision !=
+							 ((const Rusdpb__FiguresDelete *) all.items[i])->revision)
+			all.items[kept++] = all.items[i];
+	all.count = kept;
+	return all;
+}
+
+static const char *
+deleted_range_text(const Rusdpb__FiguresDelete *record)
+{
+	ProtobufCBinaryData key = record->key, end = record->range_end, successor = prefix_end(key);
+
+	if (end.len == 1 && end.data[0] == 0)
+		return key.len == 1 && key.data[0] == 0 ? "all keys"
+												: ctl_printf("from %s on", table_bytes(key));
+	if (end.len > 0 && end.len == successor.len && memcmp(end.data, successor.data, end.len) == 0)
+		return ctl_printf("%s (prefix)", table_bytes(key));
+	if (end.len == 0 || end.data[end.len - 1] != 0)
+		return ctl_printf("%s to before %s", table_bytes(key), table_bytes(end));
+	end.len--;
+	return ctl_printf("%s to %s", table_bytes(key), table_bytes(end));
+}
+
+static const char *
+deleting_client_text(const Rusdpb__FiguresDelete *record)
+{
+	if (record->member_id == 0)
+		return "";
+	return options.redact ? "redacted" : *record->address != '\0' ? record->address : "unknown";
+}
+
+static void
+print_deletes(const List *deletes)
+{
+	if (deletes->count == 0)
+		return;
+	puts(
+		"<h2>Large deletes</h2><div class=table><table><tr><th>range</th><th>time</th>"
+		"<th>revision</th><th>keys</th><th>user</th><th>address</th><th class=text>kind</th></tr>");
+	for (size_t i = 0; i < deletes->count; i++)
+	{
+		const Rusdpb__FiguresDelete *record = deletes->items[i];
+
+		printf("<tr>");
+		print_html_cell(options.redact ? ctl_printf("range %zu", i + 1)
+									   : deleted_range_text(record));
+		print_html_cell(record->time_ms != 0 ? seconds_text(record->time_ms) : "unknown");
+		print_html_cell(
+			record->last_revision == record->revision
+				? signed_decimal(record->revision)
+				: ctl_printf("%" PRId64 " to %" PRId64, record->revision, record->last_revision));
+		print_html_cell(decimal(record->keys));
+		print_html_cell(options.redact && *record->user != '\0' ? "redacted" : record->user);
+		print_html_cell(deleting_client_text(record));
+		printf("<td class=text>");
+		print_html(record->kind);
+		if (record->lease != 0)
+			printf(" (%s)", lease_id(record->lease));
+		if (record->suppressed != 0)
+			printf("; not listed: %s of %s", count_text(record->suppressed, "smaller delete"),
+				   count_text(record->suppressed_keys, "key"));
+		puts("</td></tr>");
+	}
+	puts("</table></div>");
 }
 
 /* ---- tables ---- */
@@ -625,6 +822,7 @@ static Report
 fetch_statistics(void)
 {
 	Rusdpb__FiguresRequest request = RUSDPB__FIGURES_REQUEST__INIT;
+	Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	int64_t now_ms = wall_ms();
 	Report report = {.to_ms = (uint64_t) now_ms,
 					 .from_ms = (uint64_t) Max(now_ms - options.since / NS_PER_MS, 1)};
@@ -636,18 +834,23 @@ fetch_statistics(void)
 	responses = ask_members(members, report.count, &figures_method, &request.base);
 	expect_reply(&responses);
 	report.failed = responses.failed;
-	close_members(members, report.count);
 	report.members = ctl_alloc((report.count + 1) * sizeof(*report.members));
 	for (size_t i = 0; i < report.count; i++)
 	{
 		const Rusdpb__FiguresResponse *stats = (const void *) responses.replies[i];
 
-		report.members[i] =
-			(ReportMember){.name = members[i].endpoint.member->name, .stats = stats};
+		report.members[i] = (ReportMember){.name = members[i].endpoint.member->name,
+										   .id = members[i].endpoint.member->id,
+										   .stats = stats};
+		if (stats != NULL)
+			report.members[i].status =
+				ask_member(&members[i], &status_method, &status.base, &(const char *){NULL});
 		if (stats != NULL && stats->n_steps > 0)
 			first = Min(first, stats->steps[0]->time_ms);
 	}
+	close_members(members, report.count);
 	complain_of_members(&responses);
+	report.deletes = merge_deletes(&report);
 	/*
 	 * Start at the oldest step of any member, so that a young cluster has no empty hours.  A step's
 	 * timestamp is its end.
@@ -677,6 +880,7 @@ run_report(int argc, char **argv)
 	report = fetch_statistics();
 	print_head(&report);
 	print_findings(&report);
+	print_members(&report);
 	printf("<p class=legend>");
 	for (size_t i = 0; i < report.count; i++)
 	{
@@ -690,6 +894,7 @@ run_report(int argc, char **argv)
 	for (size_t i = 0; i < lengthof(charts); i++)
 		print_chart(&report, &charts[i]);
 	puts("</div>");
+	print_deletes(&report.deletes);
 	print_warnings(&report);
 	print_busiest();
 	print_budgets();

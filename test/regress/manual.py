@@ -47,7 +47,7 @@ class Known:
     """What the programs take, from their own help."""
 
     def __init__(self, ctl: str) -> None:
-        self.flags = {re.match(r"rusd (--[\w.-]+):", line).group(1) for line in flags()} | {"--version", "--help"}
+        self.flags = {re.match(r"rusd (--[\w.-]+):", line).group(1) for line in flags()} | {"--version", "--help", "--check-config"}
         self.commands = {"rusdctl help"}
         self.takes: dict[tuple[str, str], bool] = {}
         for line in commands(ctl):

@@ -12,7 +12,7 @@
 #include "base/ipc/process.h"
 #include "base/port/forbidden.h"
 #include "base/port/init.h"
-#include "base/utils/config.h"
+#include "base/utils/configcheck.h"
 #include "base/utils/crash.h"
 #include "base/utils/log.h"
 #include "base/utils/version.h"
@@ -28,6 +28,16 @@ is_called_by_old_rusdctl(int argc, char **argv)
 		   config_list_has(
 			   "--restore,--changes,--hashkv,--export,--verify,--salvage,--undo-takeover", argv[1],
 			   strlen(argv[1]));
+}
+
+/* A check must not write to the log files of a member that runs with the same configuration. */
+static bool
+open_server_log(void)
+{
+	if (config_is_only_checked())
+		return log_open("warn", config.log_format, "stderr") == RUSD_OK;
+	return logging_make_directories() &&
+		   log_open(config.log_level, config.log_format, config.log_outputs) == RUSD_OK;
 }
 
 int
@@ -55,8 +65,7 @@ main(int argc, char **argv)
 	exit_status = config_parse(argc, argv);
 	if (exit_status >= 0)
 		return exit_status;
-	if (!logging_make_directories() ||
-		log_open(config.log_level, config.log_format, config.log_outputs) != RUSD_OK)
+	if (!open_server_log())
 		return 1;
 	log_set_process("postmaster");
 	config_announce();
@@ -69,5 +78,9 @@ main(int argc, char **argv)
 				  "SystemCallFilter=memfd_create pipe2 to the unit");
 		return 1;
 	}
-	return root_password_load(false) && tls_library_init() ? postmaster_main() : 1;
+	if (!root_password_load(false) || !tls_library_init())
+		return 1;
+	if (config_is_only_checked())
+		return settings_check() ? 0 : 1;
+	return postmaster_main();
 }

@@ -292,6 +292,75 @@ open_list(const char *list, Listener listener, Serves serves)
 	return true;
 }
 
+static const char *
+bound_host(const ConfigUrl *url)
+{
+	return strcmp(url->host, "localhost") == 0 ? "127.0.0.1" : url->host;
+}
+
+/* True only if binding both must fail, so that no configuration that could start is refused. */
+static bool
+addresses_collide(const ConfigUrl *a, const ConfigUrl *b)
+{
+	const char *a_host = bound_host(a), *b_host = bound_host(b);
+
+	if (a->scheme[0] == 'u' || b->scheme[0] == 'u')
+		return a->scheme[0] == b->scheme[0] && strcmp(a->host, b->host) == 0;
+	if (config.socket_reuse_port || strcmp(a->port, b->port) != 0 || strtol(a->port, NULL, 10) == 0)
+		return false;
+	return strcmp(a_host, b_host) == 0 ||
+		   (strcmp(a_host, "0.0.0.0") == 0 && strchr(b_host, ':') == NULL) ||
+		   (strcmp(b_host, "0.0.0.0") == 0 && strchr(a_host, ':') == NULL);
+}
+
+/* The URLs from `first` on belong to the same flag, which may give an address with and without TLS. */
+static bool
+validate_url(const ConfigUrl *urls, int first, int number)
+{
+	const ConfigUrl *url = &urls[number];
+	struct sockaddr_un address;
+
+	if (url->scheme[0] == 'u' && strlen(url->host) >= sizeof(address.sun_path))
+	{
+		log_error("could not listen", LOG_TEXT("url", url->text), LOG_ERRNO(ENAMETOOLONG));
+		return false;
+	}
+	if (opened_before(urls + first, number - first))
+		return true;
+	for (int i = 0; i < number; i++)
+	{
+		if (!addresses_collide(&urls[i], url))
+			continue;
+		log_error("could not listen: two listen URLs have the same address",
+				  LOG_TEXT("url", url->text), LOG_TEXT("other-url", urls[i].text),
+				  LOG_ERRNO(EADDRINUSE));
+		return false;
+	}
+	return true;
+}
+
+bool
+listen_validate(void)
+{
+	const char *lists[] = {config.listen_peer_urls, config.listen_client_urls,
+						   config.listen_client_http_urls, config.listen_metrics_urls};
+	ConfigUrl urls[lengthof(lists) * CONFIG_URLS_MAX];
+	int count = 0;
+
+	for (size_t i = 0; i < lengthof(lists); i++)
+	{
+		int first = count;
+
+		if (*lists[i] != '\0')
+			count += config_urls(lists[i], urls + first, CONFIG_URLS_MAX);
+		Check(count >= first); /* config_parse() has checked the list */
+		for (int number = first; number < count; number++)
+			if (!validate_url(urls, first, number))
+				return false;
+	}
+	return true;
+}
+
 bool
 listen_open(void)
 {

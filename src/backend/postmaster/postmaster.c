@@ -14,7 +14,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "api/auth/token.h"
 #include "backup/takeover/takeover.h"
 #include "base/activity/procinfo.h"
 #include "base/ipc/condition.h"
@@ -386,10 +385,7 @@ run_node(void)
 {
 	sigset_t while_waiting;
 
-	/* Before the takeover's processes, which need the keys too: a pipe can be read only once. */
-	if (!tls_contexts_read_pipes() || tokens_configure() != RUSD_OK)
-		return 1;
-	if (!takeover_if_due() || !datadir_open(config.data_dir))
+	if (!settings_load() || !takeover_if_due() || !datadir_open(config.data_dir))
 		return 1;
 	takeover_unlock();
 	if (!waldir_place(my_folder, config.wal_dir) || !logging_begin_audit())

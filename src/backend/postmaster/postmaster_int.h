@@ -38,6 +38,8 @@ typedef struct ListenSocket
 extern ListenSocket listen_sockets[LISTEN_MAX];
 extern int listen_count;
 
+/* Refuses, without opening a socket, addresses on which no machine could listen. */
+extern bool listen_validate(void);
 extern bool listen_open(void);
 extern void listen_close(void);
 
@@ -345,7 +347,15 @@ extern void endings_see_removal(void);
 /* Passes on the orders of administrators to end requests and connections (ipc/terminate.h). */
 extern void orders_pass(void);
 
+/* ---- settings.c ---- */
+/* Validates and loads what needs no data directory, for a start and a check alike [pm-13]. */
+extern bool settings_load(void);
+
 /* ---- logging.c: the loggers, for log files that are rotated and for the audit log ---- */
+/* Would the log files open, and logging_begin() accept them?  Creates and opens nothing. */
+extern bool logging_check(void);
+/* Reads the parameters for logging_begin_audit(). */
+extern bool logging_configure_audit(void);
 /* Starts the logger of the server's log.  On failure it logs why and returns false. */
 extern bool logging_begin(void);
 /*

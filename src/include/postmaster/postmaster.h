@@ -13,6 +13,12 @@
  */
 extern bool logging_make_directories(void);
 
+/*
+ * Replaces postmaster_main() for --check-config.  Prints the settings, and returns false, after
+ * logging why, if a start would refuse them.
+ */
+extern bool settings_check(void);
+
 /* Returns the exit status, unless the process ends by the signal that has stopped it (BOOT-52). */
 extern int postmaster_main(void);
 

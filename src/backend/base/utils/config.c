@@ -12,6 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/utils/configcheck.h"
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
 #include "config_int.h"
@@ -487,6 +489,13 @@ static bool repeated_flags[MAX_PARAMS];
 /* flags whose value had quotes or blanks around it */
 static bool wrapped_flags[MAX_PARAMS];
 static bool ignored_given[MAX_IGNORED];
+static bool is_only_checked;
+
+bool
+config_is_only_checked(void)
+{
+	return is_only_checked;
+}
 
 /* ---- flags ---- */
 
@@ -565,6 +574,12 @@ take_flag(int argc, char **argv, int *at)
 		config_print_help();
 		return 0;
 	}
+	if (config_list_has("check-config", name, length))
+		return bool_parse(value != NULL ? value : "true", &is_only_checked)
+				   ? GO_ON
+				   : usage_error("invalid boolean value \"%s\" for -check-config: parse error: it "
+								 "must be true or false",
+								 value);
 	if (param == NULL)
 	{
 		odd = text_oddity(name, length, buffer);
@@ -656,11 +671,13 @@ config_parse(int argc, char **argv)
 	char variable[VARIABLE_SIZE];
 	const Param *param;
 	const char *file;
+	ParamSource file_source = SOURCE_FLAG;
 	int result;
 
 	Check(ignored_flag_count <= MAX_IGNORED);
 	config_forget();
 	protection_forget();
+	is_only_checked = false;
 	memset(ignored_given, 0, sizeof(ignored_given));
 	memset(idle_flags, 0, sizeof(idle_flags));
 	memset(repeated_flags, 0, sizeof(repeated_flags));
@@ -671,13 +688,17 @@ config_parse(int argc, char **argv)
 	param = param_find("config-file", strlen("config-file"));
 	file = *config.config_file != '\0' ? config.config_file : NULL;
 	for (int i = 1; i >= 0 && file == NULL; i--)
+	{
 		file = variable_value(param, prefixes[i], variable, sizeof(variable));
+		file_source = i == 0 ? SOURCE_ETCD_VARIABLE : SOURCE_RUSD_VARIABLE;
+	}
 	if (file != NULL)
 		config.config_file = config_keep_text(file);
 	if (!variables_read())
 		return EXIT_REFUSED;
 	if (file != NULL ? !replace_by_file(error) : !old_names_apply(error))
 		return config_refuse(error);
+	config_file_source = file != NULL ? file_source : SOURCE_DEFAULT;
 	if (!variables_check_unknown(error))
 		return config_refuse(error);
 	if (config_is_set("default-listen-client-urls") && !config_is_set("listen-client-urls"))
@@ -746,6 +767,11 @@ config_announce(void)
 		if (ignored_given[i])
 			log_warn("flag is no longer supported - ignoring", LOG_TEXT("flag", ignored_flags[i]));
 	}
+	if (*config.restore_to_time != '\0')
+		log_info(
+			"a restore from the archive would stop at --restore-to-time",
+			LOG_TEXT("given", config.restore_to_time),
+			LOG_TEXT("up-to", instant_format(name, instant_of_parameter(config.restore_to_time))));
 	protection_announce();
 	config_warn(&config);
 }

@@ -10,6 +10,7 @@
 #include <ctype.h>
 #include <stdarg.h>
 
+#include "base/utils/configcheck.h"
 #include "base/utils/instant.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
@@ -730,12 +731,18 @@ check_initial_cluster(const Config *of, const InitialCluster *cluster,
 	return true;
 }
 
+bool
+config_read_initial_cluster(InitialCluster *cluster, char error[TEXT_ERROR_SIZE])
+{
+	return parse_initial_cluster(&config, cluster, error) &&
+		   check_initial_cluster(&config, cluster, error);
+}
+
 Status
 config_initial_cluster(InitialCluster *cluster)
 {
 	char error[CONFIG_ERROR_SIZE] = "";
-	bool good = parse_initial_cluster(&config, cluster, error) &&
-				check_initial_cluster(&config, cluster, error);
+	bool good = config_read_initial_cluster(cluster, error);
 
 	if (!good)
 		log_error("failed to bootstrap", LOG_TEXT("error", error));

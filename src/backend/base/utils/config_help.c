@@ -24,6 +24,8 @@ config_print_usage(FILE *to)
 	(void) fputs("Usage:\n\n"
 				 "  rusd [flags]\n"
 				 "    Start a member.\n\n"
+				 "  rusd --check-config [flags]\n"
+				 "    Validate the configuration and show each setting, without starting.\n\n"
 				 "  rusd --version\n"
 				 "    Show version information.\n\n"
 				 "  rusd -h | --help\n"

@@ -136,6 +136,8 @@ extern void param_variable(const Param *param, const char *prefix, char *buffer,
 extern const char *param_type_name(const Param *param);
 /* Returns the default value as one would write it on the command line.  May use `buffer` for it. */
 extern const char *param_default(const Param *param, char *buffer, size_t size);
+/* The same for its value in `from`. */
+extern const char *param_value(const Param *param, const Config *from, char *buffer, size_t size);
 
 /*
  * Reads an integer like Go's ParseInt with base 0.  Returns false if the text is no integer, or if
@@ -194,7 +196,8 @@ extern bool config_take(const Param *param, const char *value, ParamSource sourc
  */
 extern bool config_take_given(const Param *param, const char *value, ParamSource source,
 							  char error[CONFIG_ERROR_SIZE]);
-/* Returns the value for a message, or "(not shown)" if it may contain a password or a key. */
+#define CONFIG_NOT_SHOWN "(not shown)"
+/* Returns the value for a message, or CONFIG_NOT_SHOWN if it may contain a password or a key. */
 extern const char *config_shown(const Param *param, const char *value);
 extern void config_came_from(const Param *param, ParamSource source);
 extern ParamSource config_source(const Param *param);
@@ -219,6 +222,8 @@ extern bool config_file_read(const char *path, char error[CONFIG_ERROR_SIZE]);
 extern bool config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]);
 /* Logs that the file was used, and which of its keys were ignored. */
 extern void config_file_announce(const char *path);
+/* What has named the file.  It is kept apart, because the file resets all other sources. */
+extern ParamSource config_file_source;
 
 /* ---- config_check.c: the rules BOOT-10 to BOOT-15, and what rusd does not support yet ---- */
 extern bool config_check(const Config *of, char error[CONFIG_ERROR_SIZE]);

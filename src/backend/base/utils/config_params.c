@@ -460,22 +460,34 @@ param_type_name(const Param *param)
 	}
 }
 
-const char *
-param_default(const Param *param, char *buffer, size_t size)
+static const char *
+format_number(const Param *param, int64_t number, char *buffer, size_t size)
 {
 	char text[UNITS_TEXT_SIZE];
 
-	if (param->default_text != NULL)
-		return param->default_text;
 	if (param->type == PARAM_BOOL)
-		return param->default_number ? "true" : "false";
+		return number ? "true" : "false";
 	if (param->type == PARAM_DURATION)
-		(void) snprintf(buffer, size, "%s", duration_format(text, param->default_number));
+		(void) snprintf(buffer, size, "%s", duration_format(text, number));
 	else if (param->type == PARAM_SIZE)
-		(void) snprintf(buffer, size, "%s", size_format(text, param->default_number));
+		(void) snprintf(buffer, size, "%s", size_format(text, number));
 	else
-		(void) snprintf(buffer, size, "%" PRId64, param->default_number);
+		(void) snprintf(buffer, size, "%" PRId64, number);
 	return buffer;
+}
+
+const char *
+param_default(const Param *param, char *buffer, size_t size)
+{
+	return param->default_text != NULL ? param->default_text
+									   : format_number(param, param->default_number, buffer, size);
+}
+
+const char *
+param_value(const Param *param, const Config *from, char *buffer, size_t size)
+{
+	return is_text(param) ? param_text(param, from)
+						  : format_number(param, param_number(param, from), buffer, size);
 }
 
 /* ==== names that parameters had in earlier versions of etcd ==== */
@@ -565,6 +577,7 @@ old_names_announce(void)
  */
 
 Config config;
+ParamSource config_file_source;
 
 static uint8_t sources[MAX_PARAMS];
 
@@ -642,7 +655,7 @@ config_shown(const Param *param, const char *value)
 {
 	for (size_t i = 0; i < lengthof(secret_flags); i++)
 		if (strcmp(param->flag, secret_flags[i]) == 0)
-			return "(not shown)";
+			return CONFIG_NOT_SHOWN;
 	return value;
 }
 

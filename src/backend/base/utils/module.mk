@@ -7,6 +7,7 @@ SERVER_OBJS += src/backend/base/utils/config_help.o
 SERVER_OBJS += src/backend/base/utils/config_tree.o
 SERVER_OBJS += src/backend/base/utils/config_params.o
 SERVER_OBJS += src/backend/base/utils/config_protect.o
+SERVER_OBJS += src/backend/base/utils/config_show.o
 SERVER_OBJS += src/backend/base/utils/config_text.o
 SERVER_OBJS += src/backend/base/utils/config_urls.o
 SERVER_OBJS += src/backend/base/utils/crash.o

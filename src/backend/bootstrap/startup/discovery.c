@@ -11,14 +11,16 @@
 
 #include "base/port/largestatic.h"
 #include "base/port/resolve.h"
-#include "base/utils/config.h"
+#include "base/utils/configcheck.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/startup/discovery.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/consensus/consensus.h"
 #include "replication/peer/call.h"
 #include "replication/peer/request.h"
 #include "rpc.pb-c.h"
+#include "storage/store/declared.h"
 
 #define NS_PER_MS UINT64_C(1000000)
 
@@ -386,13 +388,18 @@ registry_kv_ask(const char *path, const ProtobufCMessage *request)
 
 /* ---- the interface ---- */
 
-/* Finds the servers, and logs in if there is a --discovery-user. */
+/* Reads the endpoints and TLS files. */
 static Status
-registry_open(char error[PEER_ERROR_SIZE])
+registry_configure(char error[PEER_ERROR_SIZE])
 {
 	const char *list = config.discovery_endpoints;
-	Status status;
 
+	if (strcmp(config.initial_cluster_state, "existing") == 0)
+	{
+		snprintf(error, PEER_ERROR_SIZE,
+				 "discovery URL should not be set when joining existing initial cluster");
+		return RUSD_INVALID;
+	}
 	for (size_t length; *list != '\0'; list += length + (list[length] == ','))
 	{
 		length = strcspn(list, ",");
@@ -403,8 +410,7 @@ registry_open(char error[PEER_ERROR_SIZE])
 			return RUSD_INVALID;
 		}
 	}
-	status = load_certificates(error);
-	return status == RUSD_OK ? log_in(error) : status;
+	return load_certificates(error);
 }
 
 static ProtobufCBinaryData
@@ -656,9 +662,7 @@ register_as_founder(void)
 
 	if (make_entry(&own) != RUSD_OK)
 		return RUSD_INVALID;
-	if (strcmp(config.initial_cluster_state, "existing") == 0)
-		error = "discovery URL should not be set when joining existing initial cluster";
-	else if (registry_open(why) == RUSD_OK)
+	if (registry_configure(why) == RUSD_OK && log_in(why) == RUSD_OK)
 		list = wait_for_founders(&own, &error);
 	if (list == NULL)
 	{
@@ -670,4 +674,42 @@ register_as_founder(void)
 	log_info("discovered all initial members", LOG_TEXT("initial-cluster", list));
 	config.initial_cluster = list;
 	return RUSD_OK;
+}
+
+/* ==== --check-config ==== */
+
+/* Calls the validation of each path through bootstrap() in startup.c. */
+static bool
+validate_bootstrap_flags(char error[TEXT_ERROR_SIZE])
+{
+	DeclaredList *list = LARGE_STATIC(DeclaredList);
+
+	if (*config.discovery_srv != '\0')
+		return true;
+	if (config_is_auto() && !declared_parse(config.initial_cluster, list, error))
+		return false;
+	/* Any other member may wait to be added to the list. */
+	if (config_is_auto() && strcmp(list->members[0].name, config.name) != 0)
+		return true;
+	return config_read_initial_cluster(LARGE_STATIC(InitialCluster), error) &&
+		   (*config.discovery_endpoints == '\0' || registry_configure(error) == RUSD_OK);
+}
+
+bool
+bootstrap_check(void)
+{
+	char error[TEXT_ERROR_SIZE] = "";
+	DirKind kind;
+
+	if (validate_bootstrap_flags(error))
+		return true;
+	kind = datadir_classify(config.data_dir, config.wal_dir, LARGE_STATIC(DirFacts));
+	if (kind == DIR_MEMBER || kind == DIR_ETCD)
+	{
+		log_warn("this member could not bootstrap or join a cluster if it lost its data",
+				 LOG_TEXT("error", error));
+		return true;
+	}
+	log_error("failed to bootstrap", LOG_TEXT("error", error));
+	return false;
 }

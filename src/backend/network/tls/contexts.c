@@ -38,10 +38,12 @@ typedef struct SelfSigned
 #define SERIAL_BITS 127
 #define URLS_MAX 16
 
+static bool writes_nothing;
+
 static bool
 self_signed_make_directory(const char *path)
 {
-	if (mkdir(path, 0700) == 0 || errno == EEXIST)
+	if (writes_nothing || mkdir(path, 0700) == 0 || errno == EEXIST)
 		return true;
 	log_error("could not create a directory", LOG_TEXT("path", path), LOG_ERRNO(errno));
 	return false;
@@ -155,12 +157,21 @@ fill_certificate(X509 *certificate, EVP_PKEY *key, const char *urls)
 static bool
 write_pem(const char *path, EVP_PKEY *key, X509 *certificate)
 {
-	int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	BIO *bio = file < 0 ? NULL : BIO_new_fd(file, BIO_CLOSE);
+	int file = writes_nothing ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	BIO *bio = writes_nothing ? BIO_new(BIO_s_mem())
+			   : file < 0     ? NULL
+							  : BIO_new_fd(file, BIO_CLOSE);
 	bool done = bio != NULL &&
 				(key != NULL ? PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL) == 1
 							 : PEM_write_bio_X509(bio, certificate) == 1);
 
+	if (done && writes_nothing)
+	{
+		char *text;
+		long length = BIO_get_mem_data(bio, &text);
+
+		done = tls_file_substitute(path, (Bytes){(const uint8_t *) text, (size_t) length});
+	}
 	if (bio == NULL && file >= 0)
 		close(file);
 	BIO_free(bio);
@@ -210,9 +221,12 @@ selfsigned_make(const char *kind, const char *urls, SelfSigned *result)
 				  LOG_TEXT("error", ERR_peek_error() != 0 ? tls_library_error() : strerror(errno)));
 		return false;
 	}
-	log_warn("generated a self-signed certificate: clients and peers cannot verify it",
-			 LOG_TEXT("cert", result->cert_file),
-			 LOG_INTEGER("years", config.self_signed_cert_validity));
+	log_warn(
+		writes_nothing
+			? "a start would generate a self-signed certificate: clients and peers cannot verify it"
+			: "generated a self-signed certificate: clients and peers cannot verify it",
+		LOG_TEXT("cert", result->cert_file),
+		LOG_INTEGER("years", config.self_signed_cert_validity));
 	return true;
 }
 
@@ -649,6 +663,13 @@ tls_contexts_open(void)
 		return true;
 	log_error("could not set up TLS", LOG_TEXT("error", tls_ignored_setting()));
 	return false;
+}
+
+bool
+tls_contexts_check(void)
+{
+	writes_nothing = true;
+	return tls_contexts_open();
 }
 
 bool

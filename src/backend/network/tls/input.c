@@ -162,6 +162,20 @@ tls_read_pipes(const TlsOptions *options, void (*announce)(const char *path), ch
 }
 
 bool
+tls_file_substitute(const char *path, Bytes content)
+{
+	KeptPipe *kept;
+
+	Check(pipe_count < PIPES_MAX);
+	kept = &pipes[pipe_count];
+	if ((kept->path = OPENSSL_strdup(path)) == NULL)
+		return false;
+	pipe_count++;
+	kept->content = (TlsFile){OPENSSL_memdup(content.data, content.length), content.length};
+	return kept->content.bytes != NULL;
+}
+
+bool
 tls_pipe_was_read(const char *path)
 {
 	return find_pipe(path) != NULL;

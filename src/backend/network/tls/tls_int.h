@@ -97,6 +97,8 @@ typedef struct TlsFile
  */
 extern const char *tls_file_read(const char *path, bool may_wait, TlsFile *file);
 extern void tls_file_free(TlsFile *file);
+/* Makes later reads of `path` return `content`, as if it had been a pipe. */
+extern bool tls_file_substitute(const char *path, Bytes content);
 extern bool tls_pipe_was_read(const char *path);
 /* Erases the contents of all pipes but those in `options`, which may be NULL. */
 extern void tls_pipes_keep(const TlsOptions *options);

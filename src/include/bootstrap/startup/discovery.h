@@ -20,6 +20,13 @@ extern Status discover_initial_cluster(void);
  */
 extern Status register_as_founder(void);
 
+/*
+ * For --check-config: validates the flags that only a member without data reads, and contacts no
+ * other member.  If they are invalid, it logs why and lists the data directory, to return whether
+ * the member would start nevertheless.
+ */
+extern bool bootstrap_check(void);
+
 /* Makes the ids and the first log entries.  The entries are valid until the next call. */
 extern void founders_make(const InitialCluster *cluster, NodeBootstrap *start);
 

@@ -49,6 +49,8 @@ must_check extern bool tls_contexts_read_pipes(void);
  * which file is bad and why.
  */
 extern bool tls_contexts_open(void);
+/* The same for --check-config: new certificates are kept in memory, and nothing is written. */
+extern bool tls_contexts_check(void);
 /*
  * Makes new contexts if certificate files have changed.  Returns true if it has made any.  An
  * unusable file keeps its last good version.  Also warns once a day of certificates that

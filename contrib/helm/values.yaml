@@ -305,8 +305,9 @@ restore:
   source: ""
   # If the source is encrypted, a copy of its s3.encryption.existingSecret.
   sourceEncryptionSecret: ""
-  # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". A
-  # target applies only once: see doc/automatic-restore.md#restoring-an-earlier-state.
+  # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". It
+  # needs a date and a zone (doc/time-formats.md). A target applies only once: see
+  # doc/automatic-restore.md#restoring-an-earlier-state.
   toTime: ""
   # A revision to restore the archive to, instead of toTime; 0: none.
   toRevision: 0

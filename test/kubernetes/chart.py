@@ -318,6 +318,25 @@ def test_daily_rehearsal(timeout: str, compares: bool, flags: list[str]) -> None
     check(("--endpoints=$(RUSDCTL_ENDPOINTS)" in job["command"]) == compares, str(job))
 
 
+@pytest.mark.parametrize("moment, is_valid", [
+    ("2026-12-21T13:03:20.123456Z", True), ("2026-12-21T13:03:20+0000", True), ("2026-12-21 14:03:20.5+01", True), ("Mon 2026-12-21 14:03:20 CET", True),
+    ("2026-12-21 21:03:20 +0800 CST m=+0.1", True), ("Mon, 21 Dec 2026 13:03:20 GMT", True), ("Mon Dec 21 08:03:20 EST 2026", True), ("@1797858200", True),
+    ("2026-02-30T13:03:20Z", False), ("Tue 2026-12-21 14:03:20 CET", False), ("2026-12-21 14:03:20 IST", False), ("1969-12-21T13:03:20Z", False),
+    ("13:03:20Z", False), ("20m", False)])
+def test_times_agree_with_the_server(program: str, moment: str, is_valid: bool) -> None:
+    done = run(*template("--set", ARCHIVE + DEFAULT, "--set-string", "restore.toTime=" + moment.replace(",", "\\,")))
+    flag = "--restore-to-time=" + moment
+    given = [word for pod in pods(parse(done.stdout)) for one in containers(pod) for word in one["command"] + one.get("args", [])]
+    check(flag in given if is_valid else "with a zone" in done.stderr, done.stderr)
+    checked = run("env", "TZ=UTC0", program, "--check-config", "--initial-cluster-state=auto", "--restore-from-archive", "--restore-source=a:b", flag)
+    check("; up to 2026-12-21T13:03:20." in checked.stdout if is_valid else checked.returncode == 1, checked.stderr)
+
+
+def test_zone_names_are_those_of_the_server() -> None:
+    names = re.search(r'\$names := "(Z\|.*?)"', Path(CHART, "templates/_checks.tpl").read_text()).group(1).split("|")
+    check(names == re.findall(r'\{"([A-Z]+)", -?\d+\}', Path(TOP, "src/backend/base/utils/instant.c").read_text()), "_checks.tpl and instant.c")
+
+
 def test_restore_steps() -> None:
     running, names = render(ARCHIVE + DEFAULT), set()
     for target, flags in (("toTime=latest", []), ("toTime=2026-12-21T13:03:20Z", ["--to-time=2026-12-21T13:03:20Z"]), ("toRevision=1000000000007", ["--to-revision=1000000000007"])):

@@ -154,8 +154,8 @@ values get only a warning, because a release that runs with them must remain upg
 {{- if and $time $target.toRevision -}}
 {{- fail (printf "set either %s.toTime or %s.toRevision" $key $key) -}}
 {{- end -}}
-{{- if and $time (or (eq $key "restore") (ne $time "latest")) (toDate "2006-01-02T15:04:05Z07:00" $time).IsZero -}}
-{{- fail (printf "%s.toTime: %q is not a time with a zone, such as 2026-12-21T13:03:20Z" $key $time) -}}
+{{- if and $time (or (eq $key "restore") (ne $time "latest")) (not (include "rusd.isTime" $time)) -}}
+{{- fail (printf "%s.toTime: %q is not a time with a zone, such as 2026-12-21T13:03:20Z: it needs a date that exists, and an offset or an unambiguous zone name" $key $time) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (or $restore.toTime $restore.toRevision) (or $restore.snapshot (not (include "rusd.usesArchive" .))) -}}
@@ -258,6 +258,28 @@ server refuse the same changes.
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
 {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name -}}
 {{- fail (printf "restore.snapshot requires new volumes, but claim %s exists: use another release name, because that claim may hold newer data than the snapshot" .metadata.name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Not empty for a complete timestamp with a zone. rusd's parser (instant.c) gives it its meaning. This
+only refuses early what would keep the pods from starting, or depend on their clock or time zone.
+*/}}
+{{- define "rusd.isTime" -}}
+{{- $names := "Z|UTC|GMT|WET|WEST|CET|CEST|EET|EEST|MSK|WAT|CAT|SAST|EAT|PKT|WIB|HKT|JST|KST|AWST|ACST|ACDT|AEST|AEDT|NZST|NZDT|EST|EDT|MST|MDT|PDT|AKST|AKDT|HST" -}}
+{{- $offset := `[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?` -}}
+{{- $zone := printf `(\d) ?(?:%s|%s(?: [A-Za-z]{2,5}| %s)?(?: m=[+-][\d.]+)?)( \d{4})?$` $names $offset $offset -}}
+{{- $text := trim . -}}
+{{- $rest := regexReplaceAll $zone $text "${1}${2}" -}}
+{{- if regexMatch `^(@?[1-9]\d{9}(\.\d+)?|[1-9]\d{9}(\d{3}){1,3})$` $text -}}
+true
+{{- else if ne $rest $text -}}
+{{- range list "2006-01-02T15:04:05" "2006-01-02 15:04:05" "2006-01-02T15:04" "2006-01-02 15:04" "20060102T150405" "2006/01/02 15:04:05" "02.01.2006 15:04:05" "Mon 2006-01-02 15:04:05" "Mon, 2 Jan 2006 15:04:05" "Mon Jan _2 15:04:05 2006" -}}
+{{- $date := toDate . $rest -}}
+{{- if and (ge $date.Year 1970) (or (not (hasPrefix "Mon" .)) (hasPrefix ($date.Format "Mon") $rest)) -}}
+true
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -36,7 +36,7 @@ template:
           {{- if $target.toRevision }}
           - --to-revision={{ int64 $target.toRevision }}
           {{- else if and $target (ne $target.toTime "latest") }}
-          - --to-time={{ $target.toTime }}
+          - {{ printf "--to-time=%s" $target.toTime | quote }}
           {{- else if and $compares $waitsLonger }}
           - --archive-wait={{ add $timeout 90 }}s
           {{- end }}

@@ -151,7 +151,7 @@ spec:
             - --restore-from-archive
             {{- end }}
             {{- with $restore.toTime }}
-            - --restore-to-time={{ . }}
+            - {{ printf "--restore-to-time=%s" . | quote }}
             {{- end }}
             {{- with int64 $restore.toRevision }}
             - --restore-to-revision={{ . }}

@@ -15,12 +15,16 @@
 static void
 print_escaped(const char *text)
 {
-	size_t length = strlen(text);
-	char *shown = malloc(UTF8_SHOWN_BYTES(length));
+	char shown[UTF8_SHOWN_BYTES(4)];
 
-	Check(shown != NULL);
-	(void) fwrite(shown, 1, utf8_show((const uint8_t *) text, length, shown), stdout);
-	free(shown);
+	for (size_t rest = strlen(text); rest > 0;)
+	{
+		size_t size = Max(utf8_length((const uint8_t *) text, rest), (size_t) 1);
+
+		(void) fwrite(shown, 1, utf8_show((const uint8_t *) text, size, shown), stdout);
+		text += size;
+		rest -= size;
+	}
 }
 
 /* This output gets pasted into tickets, so it hides more than the server log does. */

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
 PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
-         "migration.md")
+         "restore.md", "migration.md")
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 
 

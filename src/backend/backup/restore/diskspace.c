@@ -62,6 +62,9 @@ restore_limit_growth(Restore *restore)
 		restore->check_pages = pages + CHECK_PAGES;
 		return RUSD_OK;
 	}
+	/* The store refuses to defragment during a compaction, which will free frames itself. */
+	if (store_hurry_compaction(restore->store))
+		return RUSD_OK;
 	status = restore_defragment(restore->store);
 	pages = pages_in_use(restore);
 	restore->check_pages = Max(restore->check_pages, pages + pages / GROWTH_DIVISOR);

@@ -38,6 +38,7 @@ static struct
 	Bytes source;
 	int statm;
 	uint64_t pages_max;
+	char location[PATH_MAX]; /* ends the message about SIGBUS */
 } spill;
 
 static void
@@ -90,6 +91,8 @@ spill_frames(Shm *shm, const char *directory)
 	spill_watch(shm);
 	if (file < 0)
 		return false;
+	(void) snprintf(spill.location, sizeof(spill.location), " (temporary files are in %s)",
+					directory);
 	/* A failed mmap() with MAP_FIXED could leave a hole. */
 	if (ftruncate(file, (off_t) bytes) == 0)
 		mapping = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
@@ -156,11 +159,13 @@ static void
 spill_on_bus_error(int number)
 {
 	static const char message[] = "rusd: could not read the source or write a temporary file: the "
-								  "disk is full or failing, or the source was truncated\n";
+								  "disk is full or failing, or the source was truncated";
 
 	(void) number;
 	mapped_copy_abort();
 	(void) !write(STDERR_FILENO, message, sizeof(message) - 1);
+	(void) !write(STDERR_FILENO, spill.location, strlen(spill.location));
+	(void) !write(STDERR_FILENO, "\n", 1);
 	quick_exit(1); /* rusdctl removes its unfinished output */
 }
 

@@ -17,6 +17,7 @@
 #include "base/port/crc32c.h"
 #include "base/port/filelock.h"
 #include "base/port/scratch.h"
+#include "base/utils/log.h"
 #include "base/utils/progress.h"
 #include "base/utils/units.h"
 #include "ctl.h"
@@ -42,6 +43,20 @@ resolve_snapshot(const char *path, const char *scratch)
 		ctl_fail(EXIT_IO, "could not create a temporary file in %s: %s", scratch, strerror(errno));
 	data_export(member, file);
 	return ctl_printf("/proc/self/fd/%d", file);
+}
+
+void
+snapshot_check_digest(const char *path, bool may_lack_digest)
+{
+	BoltFile file;
+
+	dbfile_open(&file, path);
+	if (file.digest == NULL && !may_lack_digest)
+		ctl_fail(EXIT_ERROR,
+				 "%s has no checksum: it is truncated, or a copy of a member's database, which "
+				 "needs --skip-hash-check",
+				 path);
+	bolt_close(&file);
 }
 
 /* ==== snapshot status ==== */
@@ -229,16 +244,18 @@ archive_time(const char *text)
 static const char *directory;
 static const char *changes_prefix;
 static const char *ambiguous_key;
-static ChangeListing listing;
+static const char *exact_key;
+static int64_t after_revision;
+static bool shows_times;
 
 static Flag changes_flags[] = {
 	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
-	{"after-revision", FLAG_INT, &listing.after, "list changes after this revision", "the oldest"},
-	{"exact-key", FLAG_TEXT, &listing.key, "list only changes of this key"},
+	{"after-revision", FLAG_INT, &after_revision, "list changes after this revision", "the oldest"},
+	{"exact-key", FLAG_TEXT, &exact_key, "list only changes of this key"},
 	{"key", FLAG_TEXT, &ambiguous_key, "private key for --cert; otherwise the same as --exact-key"},
 	{"prefix", FLAG_TEXT, &changes_prefix, "list only changes of keys with this prefix"},
-	{"times", FLAG_BOOL, &listing.has_times,
+	{"times", FLAG_BOOL, &shows_times,
 	 "begin each line with the time in UTC, or - if it is unknown"},
 	{0}};
 
@@ -259,41 +276,132 @@ is_key_a_filter(void)
 	return option_count(changes_flags, "key") > private_keys;
 }
 
-static void
+static RestoreRange
 choose_filter(void)
 {
 	bool uses_key = is_key_a_filter();
+	const char *filter = uses_key ? ambiguous_key : exact_key;
+	ProtobufCBinaryData key, end;
 	struct stat about;
 
-	if (uses_key && listing.key != NULL)
+	if (uses_key && exact_key != NULL)
 		ctl_fail(EXIT_BAD_ARGS,
 				 "--key cannot be used with --exact-key, except as the key of --cert");
-	if (uses_key)
-		listing.key = ambiguous_key;
-	if (listing.key != NULL && changes_prefix != NULL)
+	if (filter != NULL && changes_prefix != NULL)
 		ctl_fail(EXIT_BAD_ARGS, "%s cannot be used with --prefix",
 				 uses_key ? "--key" : "--exact-key");
-	if (uses_key && stat(listing.key, &about) == 0 && S_ISREG(about.st_mode))
+	if (uses_key && stat(filter, &about) == 0 && S_ISREG(about.st_mode))
 		ctl_complain("Warning: --key names a file, but is used as a filter: listing only the "
 					 "changes of \"%s\"; use --exact-key for a filter, and --key only with --cert",
-					 listing.key);
-	listing.is_prefix = changes_prefix != NULL;
-	if (listing.is_prefix)
-		listing.key = changes_prefix;
+					 filter);
+	if (filter != NULL)
+		return (RestoreRange){.key = {(const uint8_t *) filter, strlen(filter)}};
+	prefix_range(changes_prefix != NULL ? changes_prefix : "", &key, &end);
+	return (RestoreRange){{key.data, key.len}, {end.data, end.len}};
+}
+
+/* Output up to this size is held back, so that a failed or restarted replay leaves no lines behind. */
+#define HELD_BYTES_MAX (16 << 20)
+
+typedef struct ChangeOutput
+{
+	FILE *stream; /* in memory, or stdout */
+	char *held;
+	size_t held_bytes;
+} ChangeOutput;
+
+static void
+release_output(ChangeOutput *output)
+{
+	if (output->stream == stdout)
+		return;
+	if (ferror(output->stream) || fclose(output->stream) != 0)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	(void) fwrite(output->held, 1, output->held_bytes, stdout);
+	free(output->held);
+	output->stream = stdout;
+}
+
+static bool
+discard_output(const ChangeListing *listing)
+{
+	ChangeOutput *output = listing->arg;
+
+	return output->stream != stdout && fseek(output->stream, 0, SEEK_SET) == 0;
+}
+
+static void
+print_escaped(FILE *output, Bytes bytes, char end)
+{
+	for (size_t i = 0; i < bytes.length; i++)
+	{
+		uint8_t byte = bytes.data[i];
+
+		if (byte == '\\')
+			(void) fputs("\\\\", output);
+		/* Bytes above 127 are printed as they are, because most of them are UTF-8. */
+		else if (byte >= ' ' && byte != 0x7f)
+			(void) putc_unlocked(byte, output);
+		else
+			(void) fprintf(output, "\\x%02x", byte);
+	}
+	(void) fputc(end, output);
+}
+
+static bool
+print_archived_change(const ChangeListing *listing, const KeyChange *change)
+{
+	ChangeOutput *output = listing->arg;
+	uint64_t point_ms = change->revision > listing->backup_revision ? change->bounds.latest_ms : 0;
+	char when[INSTANT_TEXT_SIZE];
+
+	if (shows_times)
+		(void) fprintf(output->stream, "%s\t",
+					   point_ms != 0 ? instant_format(when, point_ms / 1000 * 1000) : "-");
+	(void) fprintf(output->stream, "%" PRId64 "\t%s\t", change->revision,
+				   change->is_delete ? "DELETE" : "PUT");
+	print_escaped(output->stream, change->kv.key, '\t');
+	print_escaped(output->stream, change->kv.value, '\n');
+	if (output->stream != stdout && ftell(output->stream) > HELD_BYTES_MAX)
+		release_output(output);
+	return !ferror(stdout);
 }
 
 static int
 run_changes(int argc, char **argv)
 {
+	static ChangeOutput output;
+	RestoreRange range;
 	RestoreSource source;
+	ChangeListing listing = {.ranges = &range,
+							 .range_count = 1,
+							 .after = after_revision,
+							 .needs_all = after_revision != 0,
+							 .take = print_archived_change,
+							 .discard = discard_output,
+							 .arg = &output};
+	bool is_listed;
 
-	if (argc > 1 || (directory == NULL && remote_archive == NULL) || listing.after < 0)
+	if (argc > 1 || (directory == NULL && remote_archive == NULL) || after_revision < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
-	choose_filter();
-	source = archive_source(argv[0], directory, (RestoreTarget){.revision = listing.after}, true);
+	range = choose_filter();
+	source = archive_source(argv[0], directory, (RestoreTarget){.revision = after_revision}, true);
 	offline_begin("changes", "info", NULL);
+	output.stream = open_memstream(&output.held, &output.held_bytes);
+	if (output.stream == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	is_listed = restore_list_changes(&source, &listing);
+	if (!is_listed)
+		(void) discard_output(&listing);
+	release_output(&output);
+	if (is_listed && (fflush(stdout) != 0 || ferror(stdout)))
+	{
+		log_error("could not list key changes",
+				  LOG_TEXT("error", "could not write to standard output"));
+		is_listed = false;
+	}
 	/* leave() would report an unwritable standard output again. */
-	if (!restore_list_changes(&source, &listing))
+	if (!is_listed)
 		exit(EXIT_ERROR);
 	report_downloaded(source.archive);
 	return 0;

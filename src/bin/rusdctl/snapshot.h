@@ -23,5 +23,7 @@ extern uint64_t archive_time(const char *text);
  * temporary export, in `scratch` or its nearest existing parent.
  */
 extern const char *resolve_snapshot(const char *path, const char *scratch);
+/* Ends the program if the file's checksum is wrong or missing. */
+extern void snapshot_check_digest(const char *path, bool may_lack_digest);
 
 #endif /* RUSDCTL_SNAPSHOT_H */

@@ -122,19 +122,6 @@ find_last_gap(Archive *archive, uint64_t index, uint64_t *before, uint64_t *afte
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
-/* Takes the oldest backup without a gap after it, or else the newest. */
-static Status
-open_oldest_backup(Archive *archive, const ArchivedFile *file)
-{
-	const ArchivedFile *next;
-	uint64_t before, after;
-	Status status = find_last_gap(archive, file->last_index, &before, &after);
-
-	while (file->last_index + 1 < after && (next = next_backup(archive, file, 1)) != NULL)
-		file = next;
-	return status == RUSD_OK ? open_usable_backup(archive, file, 1) : status;
-}
-
 /* Each remote header costs a request, so the storage's clock hints at where to begin. */
 static Status
 find_target_time(Archive *archive, const ArchivedFile *oldest)
@@ -150,6 +137,51 @@ find_target_time(Archive *archive, const ArchivedFile *oldest)
 	if (status != RUSD_INVALID && archive->stop_index == 0 && hint != oldest)
 		status = archive_find_time(archive, oldest->last_index);
 	return status;
+}
+
+/* Returns the newest backup after `oldest` that is known to precede archive->since, or `oldest`. */
+static const ArchivedFile *
+find_backup_before_since(Archive *archive, const ArchivedFile *oldest)
+{
+	const ArchivedFile *file = next_backup(archive, NULL, -1);
+	uint64_t point_index = 0;
+
+	if (archive->since.wall_ms != 0 && file != oldest)
+	{
+		archive->target.wall_ms = archive->since.wall_ms - 1;
+		if (find_target_time(archive, oldest) == RUSD_OK)
+			point_index = archive->stop_index;
+		archive->target.wall_ms = 0;
+		archive->stop_index = UINT64_MAX;
+	}
+	for (; file != oldest; file = next_backup(archive, file, -1))
+	{
+		int64_t revision = archive->since.revision != 0 ? archive_peek_revision(archive, file) : 0;
+
+		if (file->last_index < point_index ||
+			(revision != 0 && revision <= archive->since.revision))
+			break;
+	}
+	return file;
+}
+
+/* Takes the oldest backup that is needed and has no gap after it, or else the newest. */
+static Status
+open_oldest_backup(Archive *archive, const ArchivedFile *file)
+{
+	const ArchivedFile *next;
+	uint64_t before, after;
+	Status status = find_last_gap(archive, file->last_index, &before, &after);
+
+	if (status != RUSD_OK)
+		return status;
+	while (file->last_index + 1 < after && (next = next_backup(archive, file, 1)) != NULL)
+		file = next;
+	next = find_backup_before_since(archive, file);
+	if (next == file || open_usable_backup(archive, next, -1) != RUSD_OK)
+		return open_usable_backup(archive, file, 1);
+	archive->has_older_backup = archive->index > file->last_index;
+	return RUSD_OK;
 }
 
 static Status

@@ -387,7 +387,7 @@ restore_directory(const RestoreSource *source, uint64_t bump)
 }
 
 bool
-restore_list_changes(const RestoreSource *source, const ChangeListing *listing)
+restore_list_changes(const RestoreSource *source, ChangeListing *listing)
 {
 	char message[512];
 	BoltFile file;
@@ -396,16 +396,16 @@ restore_list_changes(const RestoreSource *source, const ChangeListing *listing)
 
 	if (!open_source(source, &plan))
 		return false;
-	/* Nothing is printed until the replay has ended. */
-	do
-		status = restore_print_changes(&plan, listing, stdout, message, sizeof(message));
-	while (status == RUSD_IO && listing->after == 0 && source->path == NULL &&
-		   archive_skip_unreadable(plan.archive));
-	if (status == RUSD_OK && fflush(stdout) == 0 && !ferror(stdout))
-		return true;
-	log_error("could not list key changes",
-			  LOG_TEXT("error", ferror(stdout) ? "could not write to standard output" : message));
-	return false;
+	while ((status = restore_changes(&plan, listing, message, sizeof(message))) == RUSD_IO &&
+		   !listing->needs_all && source->path == NULL && archive_skip_unreadable(plan.archive))
+	{
+		if (listing->discard != NULL && listing->discard(listing))
+			listing->last_revision = 0;
+	}
+	bolt_close(plan.file);
+	if (status != RUSD_OK)
+		log_error("could not list key changes", LOG_TEXT("error", message));
+	return status == RUSD_OK;
 }
 
 bool

@@ -8,10 +8,10 @@
 #include "rusd.h"
 
 #include <stdarg.h>
-#include <time.h>
 
 #include "api/services/logged.h"
 #include "base/port/clock.h"
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
 #include "etcdformat/bolt/schema.h"
 #include "restore_int.h"
@@ -263,40 +263,6 @@ is_told_too_late(const Replay *replay, const WalRecordHeader *record)
 	return false;
 }
 
-const char *
-restore_time_text(char text[UNITS_TEXT_SIZE], uint64_t wall_ms)
-{
-	time_t seconds = (time_t) (wall_ms / 1000);
-	struct tm parts;
-
-	if (wall_ms == 0 || gmtime_r(&seconds, &parts) == NULL ||
-		strftime(text, UNITS_TEXT_SIZE, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-		return "-";
-	return text;
-}
-
-/* Assigns a time to the revisions since the last call. */
-static Status
-record_time(Restore *restore, uint64_t wall_ms)
-{
-	int64_t revision = store_root(restore->store)->revision;
-	size_t count = restore->time_count;
-
-	if (!restore->keeps_times || (count > 0 && restore->times[count - 1].revision == revision))
-		return RUSD_OK;
-	/* The array doubles at each power of two. */
-	if ((count & (count - 1)) == 0)
-	{
-		RevisionTime *grown = realloc(restore->times, Max(2 * count, 1) * sizeof(*grown));
-
-		if (grown == NULL)
-			return RUSD_NO_MEMORY;
-		restore->times = grown;
-	}
-	restore->times[restore->time_count++] = (RevisionTime){revision, wall_ms};
-	return RUSD_OK;
-}
-
 static Status
 restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 {
@@ -318,10 +284,7 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 							record->index, status_text(status));
 	inherit_from_entry(restore, record, verdict);
 	replay->revisions[record->index % REVISIONS_KEPT] = revision;
-	if (kind != ENTRY_POINT)
-		return RUSD_OK;
-	status = restore_replay_check_point(replay, point);
-	return status == RUSD_OK ? record_time(restore, point->wall_ms) : status;
+	return kind == ENTRY_POINT ? restore_replay_check_point(replay, point) : RUSD_OK;
 }
 
 /* Otherwise a long log would need memory for everything that was ever written. */
@@ -362,6 +325,11 @@ apply_archived(void *arg, const WalRecordHeader *record)
 	Status status = restore_replay_apply(replay, record);
 
 	archive->revision = store_root(restore->store)->revision;
+	if (status == RUSD_OK && restore->observe != NULL)
+		status = restore->observe(replay->restore, record);
+	if (status == RUSD_OK && (record->kind == ENTRY_POINT ||
+							  (record->kind == ENTRY_COMPACT && restore->observe == NULL)))
+		status = remove_compacted(restore->store);
 	if (status == RUSD_OK)
 		status = restore_limit_growth(replay->restore);
 	if (status != RUSD_OK || (record->kind != ENTRY_POINT && record->kind != ENTRY_COMPACT))
@@ -374,7 +342,7 @@ apply_archived(void *arg, const WalRecordHeader *record)
 				 LOG_UNSIGNED("of", archive->listed.wal_end - archive->index),
 				 LOG_INTEGER("revision", archive->revision));
 	}
-	return restore->keeps_history ? RUSD_OK : remove_compacted(restore->store);
+	return RUSD_OK;
 }
 
 /* Says how far the restore has come, and warns of every sign of later writes [restore-7]. */
@@ -406,7 +374,8 @@ static Status
 report_early_end(const Restore *restore)
 {
 	const Archive *archive = restore->plan->archive;
-	char text[UNITS_TEXT_SIZE], what[100] = "the archive ends before the target time, at revision";
+	char text[INSTANT_TEXT_SIZE],
+		what[100] = "the archive ends before the target time, at revision";
 	const char *advice = "drop the target to restore everything, or use that revision";
 
 	if (archive->target.revision != 0)
@@ -418,8 +387,9 @@ report_early_end(const Restore *restore)
 		advice = "it resumes only with a later backup: use that revision, or drop the target to "
 				 "restore the latest state";
 	return restore_fail(restore, RUSD_NOT_FOUND, "%s %" PRId64 " (%s): %s", what, archive->revision,
-						archive->reached_ms != 0 ? restore_time_text(text, archive->reached_ms)
-												 : "the last backup",
+						archive->reached_ms != 0
+							? instant_format(text, archive->reached_ms / 1000 * 1000)
+							: "the last backup",
 						advice);
 }
 
@@ -450,7 +420,7 @@ apply_archive(Replay *replay)
 		return restore_fail(restore, RUSD_NOT_FOUND,
 							"revision %" PRId64 " cannot be restored: the WAL skips to %" PRId64,
 							archive->target.revision, archive->revision);
-	if (!restore->keeps_history)
+	if (restore->observe == NULL)
 		report_reached(archive);
 	return RUSD_OK;
 }
@@ -501,8 +471,8 @@ restore_replay(Restore *restore)
 	replay->first_index = restore->index;
 	replay->revisions[restore->index % REVISIONS_KEPT] = store_root(restore->store)->revision;
 	replay->reported_ns = clock_os.monotonic_ns(&clock_os);
-	/* A backup does not record when its changes were made. */
-	status = record_time(restore, 0);
+	if (restore->observe != NULL)
+		status = restore->observe(restore, NULL);
 	if (status == RUSD_OK)
 		status = feed != NULL ? apply_feed(replay, feed) : apply_archive(replay);
 	free(replay);

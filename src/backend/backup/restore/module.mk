@@ -1,4 +1,5 @@
 SERVER_OBJS += src/backend/backup/restore/backup.o
+SERVER_OBJS += src/backend/backup/restore/changes.o
 SERVER_OBJS += src/backend/backup/restore/commands.o
 SERVER_OBJS += src/backend/backup/restore/inherit.o
 SERVER_OBJS += src/backend/backup/restore/restore.o

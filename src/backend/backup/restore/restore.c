@@ -1,7 +1,7 @@
 /*
  * restore.c
  *	  Puts the content of an etcd file into a new store, and makes a member of it, a hash, or a list of
- *	  keys or changes.
+ *	  keys.
  *
  * src/backend/backup/restore/restore.c
  */
@@ -251,7 +251,24 @@ restore_set_level(Restore *restore)
 						 NULL, 0, &verdict);
 }
 
+/* Some statuses say nothing by themselves. */
 static Status
+explain_status(const Restore *restore, Status status)
+{
+	const char *scratch = restore->plan->scratch;
+
+	if ((status == RUSD_NO_ROOM || status == RUSD_IO) && scratch != NULL)
+		return restore_fail(restore, status, "could not build the store in %s: %s", scratch,
+							status_text(status));
+	if (status == RUSD_AGAIN || status == RUSD_END || status == RUSD_NOT_FOUND)
+		return restore_fail(restore, status,
+							"could not build the store: a step after entry %" PRIx64
+							" has unexpectedly returned \"%s\", which is a bug in rusd",
+							restore->index, status_text(status));
+	return restore_fail(restore, status, "%s", status_text(status));
+}
+
+Status
 restore_finish(Restore *restore, Status status)
 {
 	const Archive *archive = restore->plan->archive;
@@ -266,12 +283,10 @@ restore_finish(Restore *restore, Status status)
 	if (restore->shm != NULL)
 		shm_destroy(restore->shm);
 	etcdlog_close(&restore->log);
-	free(restore->times);
 	if (status == RUSD_DAMAGED && restore->message[0] == '\0')
 		(void) restore_fail(restore, status, "%s", restore->plan->file->message);
-	if (status != RUSD_OK && restore->message[0] == '\0')
-		(void) restore_fail(restore, status, "%s", status_text(status));
-	return status;
+	return status != RUSD_OK && restore->message[0] == '\0' ? explain_status(restore, status)
+															: status;
 }
 
 /* ==== users, roles and the switch of authentication ==== */
@@ -771,7 +786,7 @@ restore_fill(Restore *restore, Shm *shm)
 		status = restore_content(restore);
 	if (status == RUSD_OK && restore->plan->check != NULL)
 		status = restore_compare(restore);
-	if (status == RUSD_OK && !restore->keeps_history)
+	if (status == RUSD_OK)
 		status = restore_pack(restore->store);
 	if (status == RUSD_OK)
 		status = restore_set_origin(restore);
@@ -894,8 +909,7 @@ restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *
 	return status;
 }
 
-/* Builds a store without members.  The snapshot is valid until restore_finish(). */
-static Status
+Status
 restore_for_reading(Restore *restore, Snapshot *snapshot)
 {
 	Shm *shm;
@@ -981,133 +995,5 @@ restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message, siz
 							  Max(snapshot.root.compacted, 1), snapshot.root.revision);
 	for (size_t i = 0; i < extract->range_count && status == RUSD_OK; i++)
 		status = extract_range(&restore, &snapshot, extract, &extract->ranges[i]);
-	return restore_finish(&restore, status);
-}
-
-/* ==== a list of changes ==== */
-
-/*
- * The log holds requests: conditions, ranges to be deleted, leases that run out.  Only a store can
- * tell which keys they have changed.  So this file applies the log to the backup, in memory, and
- * then lists the changes in that store.
- */
-
-static void
-print_text(FILE *output, Bytes bytes)
-{
-	for (size_t i = 0; i < bytes.length; i++)
-	{
-		uint8_t byte = bytes.data[i];
-
-		if (byte == '\\')
-			(void) fputs("\\\\", output);
-		/* Bytes above 127 are printed as they are, because most of them are UTF-8. */
-		else if (byte >= ' ' && byte != 0x7f)
-			(void) fputc(byte, output);
-		else
-			(void) fprintf(output, "\\x%02x", byte);
-	}
-}
-
-static bool
-is_listed(const ChangeListing *listing, Bytes key)
-{
-	size_t length;
-
-	if (listing->key == NULL)
-		return true;
-	length = strlen(listing->key);
-	return (listing->is_prefix ? key.length >= length : key.length == length) &&
-		   memcmp(key.data, listing->key, length) == 0;
-}
-
-static Status
-restore_changes_print_change(FILE *output, const Snapshot *snapshot, const Change *change,
-							 const ChangeListing *listing, uint64_t wall_ms)
-{
-	char when[UNITS_TEXT_SIZE];
-	ItemEncoder encoder;
-	RecordKeyValue record;
-	uint64_t length;
-	uint8_t *bytes;
-	Status status = history_begin(&encoder, snapshot, change, &length);
-
-	if (status != RUSD_OK)
-		return status;
-	bytes = malloc(Max(length, 1));
-	if (bytes == NULL)
-		return RUSD_NO_MEMORY;
-	status = history_read(&encoder, snapshot, bytes, length);
-	if (status == RUSD_OK)
-		status = record_key_value((Bytes){bytes, length}, &record);
-	if (status == RUSD_OK && is_listed(listing, record.key))
-	{
-		if (listing->has_times)
-			(void) fprintf(output, "%s\t", restore_time_text(when, wall_ms));
-		(void) fprintf(output, "%" PRId64 "\t%s\t", change->main,
-					   change->is_delete ? "DELETE" : "PUT");
-		print_text(output, record.key);
-		(void) fputc('\t', output);
-		print_text(output, record.value);
-		(void) fputc('\n', output);
-	}
-	free(bytes);
-	return status;
-}
-
-static Status
-restore_changes_print_all(const Restore *restore, Shm *shm, const ChangeListing *listing,
-						  FILE *output)
-{
-	PageAccess access = {.shm = shm, .area = shm->areas[PROC_APPLIER], .slot = PROC_APPLIER};
-	Snapshot snapshot;
-	ChangeWalk walk;
-	int64_t after = listing->after;
-	size_t point = 0;
-	Status status = snapshot_pin(&access, &snapshot);
-
-	if (status != RUSD_OK)
-		return status;
-	if (after == 0)
-		after = changes_begin(&snapshot) - 1;
-	if (changes_begin(&snapshot) > after + 1)
-		return restore_fail(restore, RUSD_COMPACTED,
-							"the backup has changes only from revision %" PRId64
-							" on: use an older backup",
-							changes_begin(&snapshot));
-	for (status = changes_first(&walk, &snapshot, after + 1); status == RUSD_OK;
-		 status = changes_next(&walk))
-	{
-		while (point < restore->time_count && restore->times[point].revision < walk.change.main)
-			point++;
-		status = restore_changes_print_change(
-			output, &snapshot, &walk.change, listing,
-			point < restore->time_count ? restore->times[point].wall_ms : 0);
-		if (status != RUSD_OK)
-			break;
-	}
-	snapshot_unpin(&snapshot);
-	return status == RUSD_END ? RUSD_OK : status;
-}
-
-Status
-restore_print_changes(const RestorePlan *plan, const ChangeListing *listing, FILE *output,
-					  char *message, size_t message_size)
-{
-	Restore restore = {.plan = plan,
-					   .keeps_history = true,
-					   .keeps_times = listing->has_times,
-					   .message = message,
-					   .message_size = message_size};
-	Shm *shm;
-	Status status;
-
-	message[0] = '\0';
-	status = restore_begin_memory(&restore, &shm);
-	if (status != RUSD_OK)
-		return restore_finish(&restore, status);
-	status = restore_fill(&restore, shm);
-	if (status == RUSD_OK)
-		status = restore_changes_print_all(&restore, shm, listing, output);
 	return restore_finish(&restore, status);
 }

@@ -10,19 +10,12 @@
 #include <stdarg.h>
 
 #include "backup/restore/restore.h"
-#include "base/utils/units.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "storage/store/store.h"
 
-/* The changes up to this revision were made by this time. */
-typedef struct RevisionTime
-{
-	int64_t revision;
-	uint64_t wall_ms; /* 0: unknown */
-} RevisionTime;
-
-typedef struct Restore
+typedef struct Restore Restore;
+struct Restore
 {
 	const RestorePlan *plan;
 	EtcdLog log; /* the log of the etcd member; it has no entries if there is no log to apply */
@@ -30,11 +23,11 @@ typedef struct Restore
 	Store *store;
 	RaftConfiguration configuration; /* the members as they are after the last applied entry */
 	uint64_t index;                  /* index of the last entry that was applied */
-	/* Old versions are kept, even if an entry of the log compacts them. */
-	bool keeps_history;
-	bool keeps_times;
-	RevisionTime *times; /* ascending; restore_finish() frees them */
-	size_t time_count;
+	/*
+	 * If set, it is called with NULL before an archive's replay, and then after each entry.  Compactions
+	 * then remove versions only after it has seen a point.
+	 */
+	Status (*observe)(Restore *restore, const WalRecordHeader *record);
 	uint64_t check_pages;  /* the size at which free disk space is checked next */
 	uint64_t release_page; /* the checkpoint's position at which frames are released next */
 	/* For inherit.c. */
@@ -43,7 +36,7 @@ typedef struct Restore
 	bool was_promoted;
 	char *message;
 	size_t message_size;
-} Restore;
+};
 
 /* Writes the reason for a failure into restore->message, and returns `status`. */
 printf_like(3, 4) static inline Status
@@ -65,8 +58,6 @@ extern Status restore_entry(Restore *restore, uint32_t kind, Bytes payload, Stat
 /* Does the same with an entry that consists of a body and strings. */
 extern Status restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
 							uint32_t count, Status *verdict);
-/* Formats a time as RFC 3339 in UTC, or 0 as "-". */
-extern const char *restore_time_text(char text[UNITS_TEXT_SIZE], uint64_t wall_ms);
 /* Imports all key versions of the file.  Its leases must be in the store. */
 extern Status restore_keys(Restore *restore);
 /*
@@ -77,6 +68,11 @@ extern Status restore_open_log(Restore *restore);
 extern Status restore_log(Restore *restore);
 /* Applies the archived log up to the user's target, after all of the file is in the store. */
 extern Status restore_replay(Restore *restore);
+
+/* Builds a store without members.  The snapshot is valid until restore_finish(). */
+extern Status restore_for_reading(Restore *restore, Snapshot *snapshot);
+/* Frees everything.  Returns the final status, which has a message if it is a failure. */
+extern Status restore_finish(Restore *restore, Status status);
 
 extern Status restore_defragment(Store *store);
 /* Call it after each change.  It defragments a store that is about to fill the disk. */

@@ -54,6 +54,8 @@ struct Archive
 	const char *scratch; /* a private directory for a batch of parts; NULL: get them one by one */
 	RestoreTarget target;
 	ArchivePurpose purpose;
+	/* For PURPOSE_CHANGES without a target: begin at the newest backup before this, if any. */
+	RestoreTarget since;
 	void (*warn)(const char *text);
 	BoltFile *file; /* the base backup; NULL: archive_open() chooses one */
 	bool skips_digest;
@@ -69,6 +71,7 @@ struct Archive
 	uint64_t fork_index;              /* parts before the backup contradict each other here, or 0 */
 	int64_t highest_revision;         /* in this history and the later ones */
 	bool is_older_history;            /* a later one has files, but begins after the target */
+	bool has_older_backup;            /* `since` has passed over it */
 	Lineage lineage;                  /* see archive_lineage() */
 
 	/* Set by the replay. */

@@ -10,7 +10,7 @@
 #ifndef RESTORE_COMMANDS_H
 #define RESTORE_COMMANDS_H
 
-#include "backup/restore/restore.h"
+#include "backup/restore/changes.h"
 
 typedef struct RestoreSource
 {
@@ -23,8 +23,7 @@ typedef struct RestoreSource
 
 /* Creates the member in config.data_dir.  `bump` is added to the revision (BOOT-39). */
 extern bool restore_directory(const RestoreSource *source, uint64_t bump);
-/* Prints the key changes to standard output. */
-extern bool restore_list_changes(const RestoreSource *source, const ChangeListing *listing);
+extern bool restore_list_changes(const RestoreSource *source, ChangeListing *listing);
 extern bool restore_extract_source(const RestoreSource *source, KeyExtract *extract);
 
 /*

@@ -127,19 +127,4 @@ typedef struct KeyExtract
 extern Status restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message,
 							  size_t message_size);
 
-typedef struct ChangeListing
-{
-	int64_t after;   /* only later revisions */
-	const char *key; /* only this key; NULL: all */
-	bool is_prefix;
-	bool has_times; /* each line begins with the time of the next point in the archive, or "-" */
-} ChangeListing;
-
-/*
- * Prints a line for each change: revision, PUT or DELETE, key, value, with tabs between them.  Bytes
- * that are not printable text become \xNN.  Uses only plan->file and plan->archive.
- */
-extern Status restore_print_changes(const RestorePlan *plan, const ChangeListing *listing,
-									FILE *output, char *message, size_t message_size);
-
 #endif /* RESTORE_RESTORE_H */

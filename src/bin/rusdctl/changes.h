@@ -10,23 +10,15 @@
 #ifndef RUSDCTL_CHANGES_H
 #define RUSDCTL_CHANGES_H
 
-#include "etcdformat/bolt/record.h"
+#include "backup/restore/changes.h"
 #include "selection.h"
-
-/* Valid only during the call of ChangeQuery.take. */
-typedef struct KeyChange
-{
-	int64_t revision;
-	uint64_t wall_ms; /* to about a second; 0: unknown */
-	bool is_delete;
-	RecordKeyValue kv; /* of a delete: only the key */
-	/* With wants_previous.  Its version is 0 if the key was new, or that version is compacted. */
-	RecordKeyValue previous;
-} KeyChange;
 
 typedef struct ChangeQuery
 {
-	/* A change is passed on once if any of them has its key. */
+	/*
+	 * A change is passed on once if any of them has its key.  A live cluster is read for one after the
+	 * other, so then only the changes of each selection are in revision order.
+	 */
 	const Selection *selections;
 	size_t selection_count;
 
@@ -45,8 +37,9 @@ typedef struct ChangeQuery
 	uint64_t until_ms;
 
 	bool deletes_only;
+	bool puts_only;
 	bool wants_previous;
-	/* Called in revision order.  What it takes from ctl_alloc() is released after each call. */
+	/* What it takes from ctl_alloc() is released after each call. */
 	void (*take)(void *arg, const KeyChange *change);
 	void *arg;
 } ChangeQuery;
@@ -66,11 +59,15 @@ typedef struct ChangeReach
 	/* The source has all changes from first_revision on.  It is at most 2 if none is compacted. */
 	int64_t first_revision;
 	uint64_t first_ms;
-	int64_t last_revision; /* the newest in the source, or where until_revision stopped the reading */
+	uint64_t first_latest_ms; /* an upper bound, if first_ms is unknown */
+	int64_t last_revision;    /* the newest in the source, unless a limit has ended the reading */
 	uint64_t last_ms;
 	/* Changes that the query asks for may precede first_revision, and are then missing. */
 	bool is_truncated;
-	bool has_times; /* false for a snapshot, etcd and older versions of rusd */
+	/* Some earlier changes were passed on, before a compaction or an unreadable file interrupted. */
+	bool has_gap;
+	bool has_older_backup; /* an archive has more than the query needs */
+	bool has_times;        /* false for a snapshot, etcd and older versions of rusd */
 } ChangeReach;
 
 /*
@@ -79,12 +76,15 @@ typedef struct ChangeReach
  * (remotearchive.h).  A process may read only one snapshot or archive.
  */
 extern ChangeReach changes_read(const ChangeQuery *query);
+/* The same for the live cluster, whatever the query names.  Returns false on failure. */
+extern bool changes_try(const ChangeQuery *query, ChangeReach *reach, const char **error);
 /* Says how far back the source reaches, and which flag would reach further. */
 extern const char *changes_reach_text(const ChangeReach *reach);
 
 /*
  * Returns the live cluster's revision at that time.  Returns 0 and the reason if it is unknown, as with
- * etcd, or before the member's records begin.  The revision may be compacted.
+ * etcd, or before the members' records begin.  The revision may be compacted, and is 1 if the store was
+ * still empty.
  */
 extern int64_t changes_revision_at(uint64_t wall_ms, const char **why);
 

@@ -38,6 +38,12 @@ const Command commands[] = {
 	 "each\n"
 	 "event.  Runs until interrupted, failing over between endpoints.  Exits with status 5 if the\n"
 	 "server cancels the watch, for example after a compaction."},
+	{"history", "KEY [RANGE_END] | --match=PATTERN | --all", "List past changes of keys",
+	 run_history, history_flags,
+	 "Prints the time in UTC, revision, operation and key of each change, oldest first, and ends.\n"
+	 "Reads the cluster, a snapshot or an archive, and reports how far back that reaches.\n"
+	 "A burst of deletes takes one line.  etcd and snapshots have no times.",
+	 .offline = true},
 	{"lease", "", "Manage leases", .group = lease_group},
 	{"lock", "NAME [PROGRAM ARGUMENT...]", "Acquire a named lock", run_lock, lock_flags,
 	 "Waits for the lock, prints its key, and holds it until interrupted.  With PROGRAM, runs it "
@@ -214,7 +220,8 @@ rusdctl_run(const Command *group, const char *name, int argc, char **argv)
 		return 0;
 	}
 	/* etcdctl and etcdutl read no variables for commands that work on files, but for defrag. */
-	if (strcmp(ctl.name, "rusdctl") == 0 || command->run == run_defrag || !command->offline)
+	if (strcmp(ctl.name, "rusdctl") == 0 || command->run == run_defrag ||
+		command->run == run_history || !command->offline)
 		options_environment();
 	/* etcdctl connects while the command runs already, so a limit of 0 does not end it. */
 	if (ctl.dial_timeout <= 0)

@@ -1,0 +1,691 @@
+/*
+ * changeslive.c
+ *	  Reads a live cluster's history with a watch that ends, and asks its members for the times.
+ *
+ * A linearizable read fixes the last revision.  The watch is complete once an event or a progress
+ * notification reaches it [ctl-14].  The server checks the user's permission, as for any watch.
+ *
+ * src/bin/rusdctl/changeslive.c
+ */
+#include "rusd_fe.h"
+
+#include <stdarg.h>
+
+#include "base/utils/instant.h"
+#include "changeslive.h"
+#include "ctl.h"
+
+/* A server drops a progress request while the watch catches up, so the request is repeated. */
+#define PROGRESS_INTERVAL_NS (20 * NS_PER_MS)
+/*
+ * A watch may stall for this many times --command-timeout: 1 minute by default, for several elections
+ * or for etcd's scan of a large history.
+ */
+#define STALL_TIMEOUTS 12
+/* See scan_ask_progress().  Two prove a round without events, unless etcd has over 512 lagging watches. */
+#define QUIET_ROUNDS 4
+#define SPANS_PER_CALL 512
+
+typedef struct TimeSpan
+{
+	int64_t first_revision;
+	int64_t last_revision;
+	ChangeTime bounds;
+	bool is_known;
+} TimeSpan;
+
+typedef struct Member
+{
+	Client *client;  /* NULL: not connected */
+	bool is_useless; /* for times: it has none, or has failed */
+	/* All spans that the member has for these revisions. */
+	int64_t from_revision;
+	int64_t to_revision;
+	size_t span_count;
+	TimeSpan spans[SPANS_PER_CALL];
+} Member;
+
+typedef struct Live
+{
+	Member *members; /* one per endpoint */
+	size_t current;  /* serves the watch */
+	uint64_t cluster_id;
+	int64_t revision; /* at the first read; 0 before that */
+	bool has_times;
+	int status; /* the exit status after a failure */
+	char error[512];
+} Live;
+
+printf_like(3, 4) static bool live_fail(Live *live, int status, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void) vsnprintf(live->error, sizeof(live->error), format, arguments);
+	va_end(arguments);
+	live->status = status;
+	return false;
+}
+
+/* ==== connections ==== */
+
+static Live
+live_begin(void)
+{
+	return (Live){.members = ctl_alloc(ctl.endpoint_count * sizeof(Member))};
+}
+
+static void
+member_disconnect(Member *member)
+{
+	client_close(member->client);
+	member->client = NULL;
+}
+
+static void
+live_end(Live *live)
+{
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+		member_disconnect(&live->members[i]);
+}
+
+static void
+live_move_on(Live *live)
+{
+	member_disconnect(&live->members[live->current]);
+	live->current = (live->current + 1) % ctl.endpoint_count;
+}
+
+static int64_t
+deadline_in(int64_t timeouts)
+{
+	return client_now() + timeouts * Min(Max(ctl.command_timeout, 0), 86400 * NS_PER_S);
+}
+
+/* etcd reports overload as Unknown, and a learner responds with FailedPrecondition. */
+static bool
+may_succeed_elsewhere(int code)
+{
+	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED || code == RPC_UNKNOWN ||
+		   code == RPC_CANCELLED || code == RPC_INTERNAL || code == RPC_FAILED_PRECONDITION;
+}
+
+/* Tries the endpoints in turn, and stays with the one that responds.  Returns the gRPC status. */
+static int
+live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, int64_t deadline,
+		  void **reply)
+{
+	bool may_recover = false, has_called = false;
+
+	for (size_t attempts = 1;; attempts++)
+	{
+		Member *member = &live->members[live->current];
+		const char *error = NULL;
+		bool is_absent = false;
+
+		if (member->client == NULL)
+			member->client = ctl_open(ctl.endpoints[live->current], &is_absent, &error);
+		if (member->client != NULL)
+		{
+			int code = ctl_call_on(member->client, method, request, reply, &error);
+
+			if (code == RPC_OK)
+				return code;
+			(void) live_fail(live, EXIT_ERROR, "%s", error);
+			if (!may_succeed_elsewhere(code))
+				return code;
+			may_recover = has_called = true;
+		}
+		else if (!has_called)
+			(void) live_fail(live, EXIT_BAD_CONNECTION, "%s", error);
+		may_recover |= is_absent;
+		live_move_on(live);
+		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
+			return RPC_UNAVAILABLE;
+		ctl_pause();
+	}
+}
+
+/* Reads one key of the selection, because the user may have no permission outside it. */
+static int
+live_read(Live *live, const Selection *selection, int64_t revision, int64_t deadline, void **reply)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+	request.key =
+		(ProtobufCBinaryData){selection->key.length, (uint8_t *) (uintptr_t) selection->key.data};
+	request.revision = revision;
+	request.count_only = true;
+	return live_call(live, &range_method, &request.base, deadline, reply);
+}
+
+/* Afterwards the current member has applied live->revision, and belongs to the same cluster. */
+static bool
+live_connect(Live *live, const Selection *selection, int64_t deadline)
+{
+	const Etcdserverpb__ResponseHeader *header;
+	void *reply;
+
+	if (live_read(live, selection, 0, deadline, &reply) != RPC_OK)
+		return false;
+	header = ((Etcdserverpb__RangeResponse *) reply)->header;
+	if (header == NULL)
+		return live_fail(live, EXIT_ERROR, "the response has no header");
+	if (live->revision == 0)
+	{
+		live->cluster_id = header->cluster_id;
+		live->revision = header->revision;
+	}
+	return (header->cluster_id == live->cluster_id && header->revision >= live->revision) ||
+		   live_fail(live, EXIT_ERROR,
+					 "%s serves another cluster or a restored one: check --endpoints",
+					 ctl.endpoints[live->current]);
+}
+
+/* ==== times ==== */
+
+/* Times are optional, so a member that fails is just not asked again.  Then it returns NULL. */
+static const Rusdpb__RevisionTimesResponse *
+ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
+{
+	Member *member = &live->members[index];
+	const Rusdpb__RevisionTimesResponse *reply = NULL;
+	const char *error;
+
+	if (member->is_useless)
+		return NULL;
+	if (member->client == NULL)
+		member->client = ctl_open(ctl.endpoints[index], &(bool){false}, &error);
+	if (member->client != NULL)
+		reply = ctl_try(member->client, &revision_times_method, &request->base, &error);
+	member->is_useless =
+		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
+	live->has_times |= !member->is_useless;
+	return member->is_useless ? NULL : reply;
+}
+
+static void
+load_spans(Live *live, size_t index, int64_t revision)
+{
+	Rusdpb__RevisionTimesRequest request = RUSDPB__REVISION_TIMES_REQUEST__INIT;
+	const Rusdpb__RevisionTimesResponse *reply;
+	Member *member = &live->members[index];
+
+	request.from_revision = revision;
+	request.limit = SPANS_PER_CALL;
+	reply = ask_times(live, index, &request);
+	member->span_count = reply != NULL ? Min(reply->n_spans, SPANS_PER_CALL) : 0;
+	for (size_t i = 0; i < member->span_count; i++)
+	{
+		const Rusdpb__RevisionSpan *span = reply->spans[i];
+
+		member->spans[i] = (TimeSpan){span->first_revision,
+									  span->last_revision,
+									  {span->earliest_ms, span->latest_ms},
+									  span->known};
+	}
+	member->from_revision = revision;
+	member->to_revision = member->span_count > 0 && reply->more
+							  ? member->spans[member->span_count - 1].last_revision
+							  : INT64_MAX;
+}
+
+/* Returns NULL if the member has no record of the revision. */
+static const TimeSpan *
+find_span(Live *live, size_t index, int64_t revision)
+{
+	const Member *member = &live->members[index];
+	size_t low = 0, high;
+
+	if (revision < member->from_revision || revision > member->to_revision)
+		load_spans(live, index, revision);
+	for (high = member->span_count; low < high;)
+	{
+		size_t middle = low + (high - low) / 2;
+
+		if (member->spans[middle].last_revision < revision)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < member->span_count && member->spans[low].first_revision <= revision
+			   ? &member->spans[low]
+			   : NULL;
+}
+
+/* A member knows only the times of what it has applied promptly, so the others are asked, too. */
+static KeyChange
+change_at_revision(Live *live, int64_t revision)
+{
+	KeyChange change = {.revision = revision};
+
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	{
+		const TimeSpan *span = find_span(live, (live->current + i) % ctl.endpoint_count, revision);
+
+		if (span == NULL)
+			continue;
+		if (span->is_known)
+			return (KeyChange){revision, span->bounds.earliest_ms, span->bounds};
+		change.bounds.earliest_ms = Max(change.bounds.earliest_ms, span->bounds.earliest_ms);
+		if (change.bounds.latest_ms == 0 || span->bounds.latest_ms < change.bounds.latest_ms)
+			change.bounds.latest_ms = span->bounds.latest_ms;
+	}
+	return change;
+}
+
+/* The store's revision at some time was within this closed interval. */
+typedef struct RevisionBounds
+{
+	int64_t min;
+	int64_t max;
+	bool is_known;      /* `min` is right to about a second */
+	uint64_t oldest_ms; /* where the members' records begin */
+} RevisionBounds;
+
+/* The current member must have applied `applied`.  One that has not could mistake its lag for idleness. */
+static RevisionBounds
+revision_bounds(Live *live, uint64_t wall_ms, int64_t applied)
+{
+	Rusdpb__RevisionTimesRequest request = RUSDPB__REVISION_TIMES_REQUEST__INIT;
+	RevisionBounds bounds = {.min = 1, .max = INT64_MAX};
+
+	request.at_ms = Max(wall_ms, 1);
+	for (size_t i = 0; i < ctl.endpoint_count && !bounds.is_known; i++)
+	{
+		const Rusdpb__RevisionTimesResponse *reply =
+			ask_times(live, (live->current + i) % ctl.endpoint_count, &request);
+
+		if (reply == NULL || reply->header->revision < applied)
+			continue;
+		applied = i == 0 ? reply->header->revision : applied;
+		bounds.is_known = reply->at_known;
+		bounds.min = Max(reply->at_known ? 1 : bounds.min, reply->at_min_revision);
+		bounds.max = Min(reply->at_known ? INT64_MAX : bounds.max, reply->at_max_revision);
+		if (reply->oldest_ms != 0 && (bounds.oldest_ms == 0 || reply->oldest_ms < bounds.oldest_ms))
+			bounds.oldest_ms = reply->oldest_ms;
+	}
+	return bounds;
+}
+
+static const char *
+explain_unknown_revision(const Live *live, uint64_t wall_ms, RevisionBounds bounds)
+{
+	char oldest[INSTANT_TEXT_SIZE];
+
+	if (!live->has_times)
+		return "the server does not record times: it is not rusd, or too old";
+	if (wall_ms < bounds.oldest_ms)
+		return ctl_printf("the cluster's record of times begins at %s",
+						  instant_format(oldest, bounds.oldest_ms));
+	return ctl_printf("no member in --endpoints has recorded that time, at which the revision was "
+					  "between %" PRId64 " and %" PRId64,
+					  bounds.min, bounds.max);
+}
+
+int64_t
+changes_revision_at(uint64_t wall_ms, const char **why)
+{
+	Etcdserverpb__MemberListRequest barrier = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	const Etcdserverpb__ResponseHeader *header;
+	Live live = live_begin();
+	RevisionBounds bounds = {.is_known = false};
+	void *reply;
+
+	/* Unlike a Range, this linearizable read needs no permission. */
+	barrier.linearizable = true;
+	if (live_call(&live, &member_list_method, &barrier.base, deadline_in(1), &reply) != RPC_OK)
+	{
+		live_end(&live);
+		ctl_fail(live.status, "%s", live.error);
+	}
+	header = ((Etcdserverpb__MemberListResponse *) reply)->header;
+	live.cluster_id = header != NULL ? header->cluster_id : 0;
+	/* Only this member's revision shows whether the others are up to date. */
+	if (ask_times(&live, live.current,
+				  &(Rusdpb__RevisionTimesRequest) RUSDPB__REVISION_TIMES_REQUEST__INIT) != NULL)
+		bounds = revision_bounds(&live, wall_ms, 0);
+	live_end(&live);
+	*why = bounds.is_known ? NULL : explain_unknown_revision(&live, wall_ms, bounds);
+	return bounds.is_known ? bounds.min : 0;
+}
+
+/* ==== the watch ==== */
+
+typedef struct Scan
+{
+	Live *live;
+	const ChangeQuery *query;
+	ChangeOffer *offer;
+	ChangeReach *reach;
+	size_t selection;
+	int64_t position;   /* the first revision that may have more events */
+	uint64_t taken;     /* of its events: a stream can break between the fragments of a revision */
+	uint64_t to_skip;   /* those that a new watch has yet to repeat */
+	bool has_offered;   /* in this selection */
+	bool has_probed;    /* the compaction revision is known */
+	bool answers_early; /* see has_early_progress() */
+	int quiet_rounds;
+	int64_t progress_at; /* when to ask for progress next */
+	int64_t deadline;
+} Scan;
+
+typedef enum ScanStep
+{
+	SCAN_CONTINUES,
+	SCAN_RESTARTS,   /* with a new watch */
+	SCAN_RECONNECTS, /* and a new login, at the next endpoint */
+	SCAN_FAILED
+} ScanStep;
+
+static bool
+scan_is_complete(const Scan *scan)
+{
+	return scan->has_probed && scan->position > scan->reach->last_revision;
+}
+
+static void
+scan_advance(Scan *scan, int64_t position)
+{
+	if (position <= scan->position)
+		return;
+	scan->position = position;
+	scan->taken = scan->to_skip = 0;
+}
+
+/* These versions of etcd answer a progress request even if the watch has yet to catch up. */
+static bool
+has_early_progress(Live *live)
+{
+	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const char *error;
+	const Etcdserverpb__StatusResponse *status =
+		ctl_try(live->members[live->current].client, &status_method, &request.base, &error);
+	const char *version = status != NULL ? status->version : "";
+
+	return (strverscmp(version, "3.0.0") >= 0 && strverscmp(version, "3.4.25") < 0) ||
+		   (strverscmp(version, "3.5.0") >= 0 && strverscmp(version, "3.5.8") < 0);
+}
+
+static RecordKeyValue
+record_of(const Mvccpb__KeyValue *kv)
+{
+	return (RecordKeyValue){.key = {kv->key.data, kv->key.len},
+							.value = {kv->value.data, kv->value.len},
+							.create_revision = kv->create_revision,
+							.mod_revision = kv->mod_revision,
+							.version = kv->version,
+							.lease = kv->lease};
+}
+
+static void
+scan_take_event(Scan *scan, const Mvccpb__Event *event)
+{
+	int64_t revision = event->kv->mod_revision;
+	KeyChange change;
+
+	scan_advance(scan, revision);
+	if (revision < scan->position || revision > scan->reach->last_revision)
+		return;
+	if (scan->to_skip > 0)
+	{
+		scan->to_skip--;
+		return;
+	}
+	change = change_at_revision(scan->live, revision);
+	change.is_delete = event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
+	change.kv = record_of(event->kv);
+	if (event->prev_kv != NULL)
+		change.previous = record_of(event->prev_kv);
+	scan->offer(scan->query, scan->selection, &change);
+	scan->taken++;
+	scan->has_offered = true;
+	/* Time that the consumer takes, as behind a pager, is no stall. */
+	scan->deadline = deadline_in(STALL_TIMEOUTS);
+}
+
+static ScanStep
+scan_take_cancellation(Scan *scan, const Etcdserverpb__WatchResponse *response)
+{
+	Live *live = scan->live;
+	int64_t compacted = response->compact_revision;
+
+	if (compacted == 0)
+	{
+		(void) live_fail(live, EXIT_ERROR, "could not read the history: %s",
+						 printable(response->cancel_reason));
+		return ctl_is_old_token(live->members[live->current].client, response->cancel_reason)
+				   ? SCAN_RECONNECTS
+				   : SCAN_FAILED;
+	}
+	if (scan->has_offered && compacted > scan->position)
+	{
+		ctl_complain("Warning: a compaction has removed revisions %" PRId64 " to %" PRId64
+					 " before they were read",
+					 scan->position, compacted - 1);
+		scan->reach->has_gap = true;
+	}
+	scan->reach->first_revision = Max(scan->reach->first_revision, compacted);
+	scan->has_probed = true;
+	scan_advance(scan, compacted);
+	return SCAN_RESTARTS;
+}
+
+static ScanStep
+scan_take_response(Scan *scan, const Etcdserverpb__WatchResponse *response)
+{
+	/* The scan's own watch is the first on its stream, and so has the ID 0. */
+	if (scan->answers_early && response->watch_id > 0)
+	{
+		if (!response->created && ++scan->quiet_rounds == QUIET_ROUNDS)
+			scan_advance(scan, scan->reach->last_revision + 1);
+		else if (!response->created)
+			scan->progress_at = 0;
+		return SCAN_CONTINUES;
+	}
+	scan->quiet_rounds = 0;
+	if (response->canceled)
+		return scan_take_cancellation(scan, response);
+	if (response->created)
+	{
+		scan->progress_at = scan->has_probed ? 0 : INT64_MAX;
+		return SCAN_CONTINUES;
+	}
+	for (size_t i = 0; i < response->n_events; i++)
+	{
+		if (response->events[i]->kv == NULL)
+		{
+			(void) live_fail(scan->live, EXIT_ERROR, "the server has sent an event without a key");
+			return SCAN_FAILED;
+		}
+		scan_take_event(scan, response->events[i]);
+	}
+	if (response->n_events > 0 && !response->fragment)
+		scan_advance(scan, response->events[response->n_events - 1]->kv->mod_revision + 1);
+	else if (response->n_events == 0 && response->header != NULL)
+		scan_advance(scan, response->header->revision + 1);
+	return SCAN_CONTINUES;
+}
+
+static void
+scan_send_create(const Scan *scan, Rpc *stream, int64_t revision)
+{
+	const ChangeQuery *query = scan->query;
+	const Selection *selection = &query->selections[scan->selection];
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchCreateRequest__FilterType filter =
+		query->deletes_only ? ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT
+							: ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+
+	create.key =
+		(ProtobufCBinaryData){selection->key.length, (uint8_t *) (uintptr_t) selection->key.data};
+	create.range_end = (ProtobufCBinaryData){selection->range_end.length,
+											 (uint8_t *) (uintptr_t) selection->range_end.data};
+	create.start_revision = revision;
+	create.prev_kv = query->wants_previous;
+	create.fragment = true;
+	create.n_filters = query->deletes_only || query->puts_only;
+	create.filters = &filter;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	rpc_send(stream, &request.base);
+}
+
+/*
+ * An old etcd serves all lagging watches in rounds, and begins each by cancelling those that start
+ * before its compaction revision, which is at least -1.  So such a watch marks a round.  If no events
+ * come between two marks, the scan's watch has caught up.
+ */
+static void
+scan_ask_progress(Scan *scan, Rpc *stream)
+{
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+	request.progress_request = &progress;
+	if (scan->answers_early)
+		scan_send_create(scan, stream, -2);
+	else
+		rpc_send(stream, &request.base);
+	scan->progress_at = scan->answers_early ? INT64_MAX : client_now() + PROGRESS_INTERVAL_NS;
+}
+
+/* Runs one watch on the current member.  Returns false if another attempt would not help. */
+static bool
+scan_watch(Scan *scan)
+{
+	Live *live = scan->live;
+	Client *client = live->members[live->current].client;
+	Rpc *stream = rpc_open(client, &watch_method);
+	ScanStep step = SCAN_CONTINUES;
+
+	if (stream == NULL)
+		return live_fail(live, EXIT_ERROR, "out of memory");
+	/* Only a watch that starts too early is told the compaction revision. */
+	scan_send_create(scan, stream, scan->has_probed ? scan->position : 1);
+	scan->to_skip = scan->taken;
+	scan->progress_at = INT64_MAX;
+	(void) live_fail(live, EXIT_INTERRUPTED, "the server has sent no progress notification");
+	while (step == SCAN_CONTINUES && !scan_is_complete(scan))
+	{
+		const void *mark = ctl_mark();
+		ProtobufCMessage *message = rpc_next_message(stream);
+		const Etcdserverpb__WatchResponse *response = (Etcdserverpb__WatchResponse *) message;
+		const char *why;
+		int code;
+
+		if (message != NULL)
+		{
+			ctl_keep(message);
+			step = scan_take_response(scan, response);
+		}
+		else if (rpc_ended(stream, &code, &why))
+		{
+			(void) live_fail(live, EXIT_INTERRUPTED, "%s", ctl_rpc_error(code, why));
+			step = code == RPC_OK || may_succeed_elsewhere(code) || ctl_is_old_token(client, why)
+					   ? SCAN_RECONNECTS
+					   : SCAN_FAILED;
+		}
+		else if (client_now() >= scan->deadline)
+			step = SCAN_RECONNECTS;
+		else if (client_now() >= scan->progress_at)
+			scan_ask_progress(scan, stream);
+		else
+			client_wait(client, NULL, 0, Min(scan->progress_at, scan->deadline));
+		ctl_release(mark);
+	}
+	rpc_close(stream);
+	if (step == SCAN_RECONNECTS)
+	{
+		live_move_on(live);
+		ctl_pause();
+	}
+	return step != SCAN_FAILED;
+}
+
+static bool
+scan_selection(Scan *scan)
+{
+	Live *live = scan->live;
+	bool is_good = true;
+
+	scan->deadline = deadline_in(STALL_TIMEOUTS);
+	while (is_good && !scan_is_complete(scan))
+	{
+		const void *mark = ctl_mark();
+
+		if (client_now() >= scan->deadline)
+			is_good = live_fail(live, EXIT_INTERRUPTED,
+								"could not read the history from revision %" PRId64
+								" on (%s): try again, or raise --command-timeout",
+								scan->position, ctl_printf("%s", live->error));
+		else
+			is_good =
+				live_connect(live, &scan->query->selections[scan->selection], scan->deadline) &&
+				scan_watch(scan);
+		ctl_release(mark);
+	}
+	return is_good;
+}
+
+static bool
+live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach *reach)
+{
+	int64_t after = Max(query->after_revision, 1);
+	bool answers_early;
+	KeyChange first;
+	void *reply;
+	int code;
+
+	if (!live_connect(live, &query->selections[0], deadline_in(1)))
+		return false;
+	reach->cluster_id = live->cluster_id;
+	reach->last_revision = live->revision;
+	if (query->since_ms != 0)
+		after = Max(after, revision_bounds(live, query->since_ms - 1, live->revision).min);
+	if (query->until_ms != 0)
+		reach->last_revision =
+			Min(reach->last_revision, revision_bounds(live, query->until_ms, live->revision).max);
+	if (query->until_revision != 0)
+		reach->last_revision = Min(reach->last_revision, query->until_revision);
+	reach->last_ms = change_at_revision(live, reach->last_revision).wall_ms;
+	code = live_read(live, &query->selections[0], 1, deadline_in(1), &reply);
+	if (code != RPC_OK && code != RPC_OUT_OF_RANGE)
+		return false;
+	answers_early = !live->has_times && has_early_progress(live);
+	for (size_t i = 0; i < query->selection_count; i++)
+	{
+		Scan scan = {.live = live,
+					 .query = query,
+					 .offer = offer,
+					 .reach = reach,
+					 .selection = i,
+					 .position = Max(Min(after, reach->last_revision) + 1, reach->first_revision),
+					 .has_probed = code == RPC_OK || i > 0,
+					 .answers_early = answers_early};
+
+		if (!scan_selection(&scan))
+			return false;
+	}
+	first = change_at_revision(live, Max(reach->first_revision, 2));
+	reach->first_ms = first.wall_ms;
+	reach->first_latest_ms = first.bounds.latest_ms;
+	reach->is_truncated = reach->first_revision - 1 > after;
+	reach->has_times = live->has_times;
+	return true;
+}
+
+int
+live_changes(const ChangeQuery *query, ChangeOffer *offer, ChangeReach *reach, const char **error)
+{
+	Live live = live_begin();
+	bool is_good;
+
+	*reach = (ChangeReach){.source = SOURCE_CLUSTER, .first_revision = 1};
+	is_good = live_scan(&live, query, offer, reach);
+	live_end(&live);
+	*error = is_good ? NULL : ctl_printf("%s", live.error);
+	return is_good ? 0 : live.status;
+}

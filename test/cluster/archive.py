@@ -132,6 +132,8 @@ def test_to_a_time(program: str, ctl: str) -> None:
             other.close()
         for text in ("yesterday", "26-12-21 14:03:20"):
             check("is not a time such as" in archive.restore(node, "--to-time=" + text).stderr, "%s is no time" % text)
+        check("February 2026 has 28 days" in archive.restore(node, "--to-time=2026-02-30T00:00:00Z").stderr, "an impossible time is refused")
+        check("Using --to-time 2200-01-01T00:00:00.500Z (" in archive.restore(node, "--to-time=2200-01-01 01:00:00.5+01").stderr, "the time is echoed")
         client.close()
 
 

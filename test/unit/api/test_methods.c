@@ -74,7 +74,7 @@ test_every_method(void **state)
 		"/rusdpb.Admin/Figures",      "/rusdpb.Admin/Upgrade",    "/rusdpb.Admin/FinishUpgrade",
 		"/rusdpb.Admin/Declare",      "/rusdpb.Admin/AddLearner", "/rusdpb.Admin/BudgetSet",
 		"/rusdpb.Admin/BudgetRemove", "/rusdpb.Admin/BudgetList", "/rusdpb.Admin/Locks",
-		"/rusdpb.Follow/Users",       "/rusdpb.Follow/Roles",     "/rusdpb.Admin/RevisionTimes"};
+		"/rusdpb.Follow/Users",       "/rusdpb.Follow/Roles"};
 	FILE *file = fopen("test/conformance/etcd-methods.tsv", "r");
 	char line[LINE_MAX_BYTES];
 	int found = 0;
@@ -82,6 +82,8 @@ test_every_method(void **state)
 	(void) state;
 	for (size_t i = 0; i < lengthof(own); i++)
 		assert_int_equal(method_rights(method_find(own[i])->number, NULL), RIGHTS_ADMIN);
+	assert_int_equal(method_rights(method_find("/rusdpb.Admin/RevisionTimes")->number, NULL),
+					 RIGHTS_USER);
 	if (file == NULL)
 		fail_msg("test/conformance cannot be read: run from the top of the tree");
 	while (fgets(line, sizeof(line), file) != NULL)
@@ -101,7 +103,7 @@ test_every_method(void **state)
 	}
 	fclose(file);
 	assert_int_equal(method_rights(METHOD_FOLLOW_LOGIN, NULL), RIGHTS_NOBODY);
-	assert_int_equal(found, METHOD_COUNT - (int) lengthof(own) - 1);
+	assert_int_equal(found, METHOD_COUNT - (int) lengthof(own) - 2);
 }
 
 static void

@@ -28,6 +28,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/pagecache/page.h"

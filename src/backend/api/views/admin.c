@@ -431,7 +431,7 @@ admin_figures(RpcCall *call)
 	header_fill_now(call->rpc, &header);
 	response.header = &header;
 	response.version = (char *) (uintptr_t) RUSD_VERSION_STRING;
-	if (config_archives() && call->rpc->shm->layout.archiver_slots > 0)
+	if (call->rpc->shm->layout.archiver_slots > 0 && config_archives())
 	{
 		fill_archive(call->rpc, &archive);
 		response.archive = &archive;

@@ -119,8 +119,7 @@ applier_create(Shm *shm, FileOps *fs, const ClockOps *clock, PageAccess access, 
 	applier->fs = fs;
 	applier->access = access;
 	applier->removal_unknown = true;
-	applier->deletes = deletes_create();
-	status = applier->deletes != NULL ? version_file_read(fs, &applier->version) : RUSD_NO_MEMORY;
+	status = version_file_read(fs, &applier->version);
 	/* A member that exists only in memory has no version file. */
 	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
 		status = interests_create(shm, &applier->interests);
@@ -156,7 +155,6 @@ applier_destroy(Applier *applier)
 	interests_destroy(applier->interests);
 	free(applier->install.incoming);
 	free(applier->later);
-	free(applier->deletes);
 	reply_queues_free(&applier->replies);
 	free(applier);
 }

@@ -9,6 +9,7 @@
 
 #include "base/format/entry.h"
 #include "base/ipc/interest.h"
+#include "base/ipc/published.h"
 #include "base/ipc/replyqueue.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
@@ -75,6 +76,7 @@ typedef struct RevisionTimes
 	int64_t revision;   /* the newest one that is recorded */
 	uint64_t opened_ms; /* of the newest span; 0: it must not grow */
 	bool is_wide;       /* its bounds were SPAN_MS or more apart even then */
+	uint64_t latest_ms; /* its upper bound, unless it is wide; saves a cache miss per batch */
 	TokenBucket spans;
 	/* The first entry of this batch that has changed the revision; 0: none. */
 	uint64_t first_index;
@@ -82,7 +84,37 @@ typedef struct RevisionTimes
 	bool has_copies; /* the batch has revisions of another cluster */
 } RevisionTimes;
 
-typedef struct DeleteLog DeleteLog;
+/* For deletes.c. */
+#define BURSTS_MAX 32
+/* This many connections can end while a delete of an earlier one is being committed. */
+#define DEPARTED_MAX 64
+
+/* The small deletes of one user from one host. */
+typedef struct Burst
+{
+	uint64_t began_ns;
+	uint64_t latest_ns; /* 0: unused */
+	bool is_continued;  /* it follows a recorded part, so it is recorded whatever its size */
+	uint32_t user_number;
+	LargeDelete record;
+} Burst;
+
+typedef struct Departed
+{
+	uint32_t slot;
+	uint32_t generation;
+	ClientDetails client;
+} Departed;
+
+typedef struct DeleteLog
+{
+	uint32_t burst_count; /* later elements are unused */
+	uint32_t departed_count;
+	TokenBucket rate;
+	LargeDelete held; /* the largest record that waits for the rate limit, or DELETE_NONE */
+	Burst bursts[BURSTS_MAX];
+	Departed departed[DEPARTED_MAX];
+} DeleteLog;
 
 struct Applier
 {
@@ -163,7 +195,7 @@ struct Applier
 	uint64_t defragment_end;      /* the value of pages_end when the pass began */
 	uint64_t defragment_free;     /* the same of pages_free */
 	RevisionTimes times;
-	DeleteLog *deletes;
+	DeleteLog deletes;
 	uint64_t batch_began_ns;
 	Answer answers[BATCH_ENTRIES];
 	uint32_t answer_count;
@@ -308,8 +340,6 @@ extern uint64_t times_earliest_ns(const Applier *applier, uint64_t index, uint64
 extern uint64_t times_wall_ms(const Applier *applier, uint64_t then_ns, uint64_t now_ns);
 
 /* The following functions are in deletes.c. */
-/* Returns NULL if out of memory.  free() destroys the result. */
-extern DeleteLog *deletes_create(void);
 /* For an entry that has just changed the revision, in a batch that began at `began_ns`. */
 extern void deletes_note_entry(Applier *applier, const WalRecord *entry, const EntryHeader *header,
 							   uint64_t began_ns, uint64_t now_ns);

@@ -19,45 +19,9 @@
 /* A burst ends with a pause, and a long one gets a record every minute. */
 #define BURST_PAUSE_NS (2 * DELETES_NS_PER_SECOND)
 #define BURST_MAX_NS (60 * DELETES_NS_PER_SECOND)
-#define BURSTS_MAX 32
 /* The rate limit is no looser than that of the server log, which would drop any line. */
 #define RECORD_INTERVAL_NS (10 * DELETES_NS_PER_SECOND)
 #define RECORD_BURST_NS (30 * RECORD_INTERVAL_NS)
-/* This many connections can end while a delete of an earlier one is being committed. */
-#define DEPARTED_MAX 64
-
-/* The small deletes of one user from one host. */
-typedef struct Burst
-{
-	uint64_t began_ns;
-	uint64_t latest_ns; /* 0: unused */
-	bool is_continued;  /* it follows a recorded part, so it is recorded whatever its size */
-	uint32_t user_number;
-	LargeDelete record;
-} Burst;
-
-typedef struct Departed
-{
-	uint32_t slot;
-	uint32_t generation;
-	ClientDetails client;
-} Departed;
-
-struct DeleteLog
-{
-	uint32_t burst_count; /* later elements are unused */
-	uint32_t departed_count;
-	TokenBucket rate;
-	LargeDelete held; /* the largest record that waits for the rate limit, or DELETE_NONE */
-	Burst bursts[BURSTS_MAX];
-	Departed departed[DEPARTED_MAX];
-};
-
-DeleteLog *
-deletes_create(void)
-{
-	return calloc(1, sizeof(DeleteLog));
-}
 
 /* ---- records ---- */
 
@@ -137,7 +101,7 @@ choose_record(const Timeline *timeline)
 static void
 release_held(Applier *applier, uint64_t now_ns, bool is_final)
 {
-	DeleteLog *log = applier->deletes;
+	DeleteLog *log = &applier->deletes;
 	/* The offset makes a new bucket full, however recently the machine has booted. */
 	uint64_t earned = now_ns + RECORD_BURST_NS;
 
@@ -156,7 +120,7 @@ release_held(Applier *applier, uint64_t now_ns, bool is_final)
 static void
 submit_record(Applier *applier, const LargeDelete *record, uint64_t now_ns)
 {
-	LargeDelete *held = &applier->deletes->held;
+	LargeDelete *held = &applier->deletes.held;
 
 	if (held->kind == DELETE_NONE)
 		*held = *record;
@@ -179,7 +143,7 @@ void
 deletes_forget_slot(Applier *applier, uint32_t slot)
 {
 	const Shm *shm = applier->shm;
-	DeleteLog *log = applier->deletes;
+	DeleteLog *log = &applier->deletes;
 	Departed *departed = &log->departed[log->departed_count++ % DEPARTED_MAX];
 
 	departed->slot = slot;
@@ -202,7 +166,7 @@ find_client(const Applier *applier, const RequestId *id, ClientDetails *client)
 		return published_client_read(&shm->areas[id->slot]->client, client);
 	for (uint32_t i = 0; i < DEPARTED_MAX; i++)
 	{
-		const Departed *departed = &applier->deletes->departed[i];
+		const Departed *departed = &applier->deletes.departed[i];
 
 		if (departed->slot != id->slot || departed->generation != id->generation)
 			continue;
@@ -280,7 +244,7 @@ finish_burst(Applier *applier, Burst *burst, uint64_t now_ns)
 static void
 add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys, uint64_t now_ns)
 {
-	DeleteLog *log = applier->deletes;
+	DeleteLog *log = &applier->deletes;
 	int64_t revision = store_root(applier->store)->revision;
 	ClientDetails client;
 	bool is_own, is_continued = false;
@@ -358,7 +322,7 @@ deletes_note_entry(Applier *applier, const WalRecord *entry, const EntryHeader *
 void
 deletes_flush(Applier *applier, uint64_t now_ns, bool is_final)
 {
-	DeleteLog *log = applier->deletes;
+	DeleteLog *log = &applier->deletes;
 
 	for (Burst *burst = log->bursts; burst < log->bursts + log->burst_count; burst++)
 		if (burst->latest_ns != 0 && (is_final || now_ns >= burst->latest_ns + BURST_PAUSE_NS))

@@ -113,7 +113,7 @@ add_span(Applier *applier, uint64_t earliest_ms, uint64_t latest_ms)
 	}
 	if (!timeline_append(timeline, &span))
 		return;
-	times->opened_ms = span.latest_ms;
+	times->opened_ms = times->latest_ms = span.latest_ms;
 	times->is_wide = span.latest_ms - span.earliest_ms >= SPAN_MS;
 	bucket_take(&times->spans, span.latest_ms, SPAN_BURST_MS, SPAN_MS, 0);
 }
@@ -179,16 +179,16 @@ extend_span(Applier *applier, uint64_t latest_ms)
 {
 	RevisionTimes *times = &applier->times;
 	int64_t revision = store_root(applier->store)->revision;
-	RevisionSpan newest;
 
-	if (times->is_wide || times->has_copies || revision < times->revision ||
-		latest_ms + SPAN_MS < times->opened_ms || latest_ms >= times->opened_ms + SPAN_MS ||
-		!timeline_newest(applier->shm->timeline, &newest))
+	if (times->opened_ms == 0 || times->is_wide || times->has_copies ||
+		revision < times->revision || latest_ms + SPAN_MS < times->opened_ms ||
+		latest_ms >= times->opened_ms + SPAN_MS)
 		return false;
-	if (latest_ms >= newest.latest_ms + SPAN_PAUSE_MS &&
+	if (latest_ms >= times->latest_ms + SPAN_PAUSE_MS &&
 		bucket_level(&times->spans, latest_ms, SPAN_BURST_MS) >= SPAN_MS)
 		return false;
-	timeline_extend(applier->shm->timeline, revision, Max(latest_ms, newest.latest_ms));
+	times->latest_ms = Max(latest_ms, times->latest_ms);
+	timeline_extend(applier->shm->timeline, revision, times->latest_ms);
 	times->revision = revision;
 	return true;
 }

@@ -38,3 +38,6 @@ test_fence_EXTRA := test/sim/simdisk.o
 UNIT_TESTS += test_decide
 UNIT_TESTS += test_membership
 test_membership_EXTRA := test/sim/simdisk.o
+
+UNIT_TESTS += test_lateness
+test_lateness_OBJS := src/backend/replication/consensus/lateness.o

@@ -92,3 +92,6 @@ test_wal_segments_OBJS := $(test_wal_OBJS)
 test_wal_segments_EXTRA := $(test_wal_EXTRA)
 test_wal_corruption_OBJS := $(test_wal_OBJS)
 test_wal_corruption_EXTRA := $(test_wal_EXTRA)
+
+UNIT_TESTS += test_timeline
+test_timeline_EXTRA := test/unit/fixtures/memory_files.o test/unit/fixtures/pages_fixture.o

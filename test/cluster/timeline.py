@@ -76,9 +76,10 @@ def test_restarts(node: Node, directory: str) -> None:
     """Times survive a stop and the collector's death, but not a change of history."""
     path = os.path.join(node.stored, "timeline")
     first = timed_put(node, node)
-    collector = node.of_kind("collector")[0]
+    wait_until(lambda: node.get("/metrics") and os.path.exists(path), "the collector, which a scrape wakes, saves", every=0.3)
+    [collector] = node.of_kind("collector")
     os.kill(collector, signal.SIGKILL)
-    wait_until(lambda: node.get("/metrics") and os.path.exists(path) and os.path.getsize(path) > 0, "the next collector saves", every=0.3)
+    wait_until(lambda: node.of_kind("collector") not in ([], [collector]), "there is a new collector")
     second = timed_put(node, node)
     node.stop()
     node.flags += ["--force-new-cluster"]
@@ -200,7 +201,8 @@ def test_cluster_report(ctl: str, program: str) -> None:
         client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"jobs/", range_end=b"jobs0"))
         for member in cluster.members.values():
             member.tells("deleted many keys", "every member logs it")
-        page = wait_until(lambda: "1 key at" in (text := report(ctl, first, "report")) and text, "the key is counted")
+        page = wait_until(lambda: "1 key at" in (text := report(ctl, first, "report")) and text.count("<bdi>ok<") == 3 and text,
+                          "the key is counted, and the members are healthy", every=0.3)
         [row] = rows_of(page, "Large deletes")
         check(row[0] == "jobs/ (prefix)" and row[5].startswith("127.0.0.1:") and "1 large delete," in page, row)
         members = rows_of(page, "</ul>")

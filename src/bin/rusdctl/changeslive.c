@@ -190,17 +190,24 @@ ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
 {
 	Member *member = &live->members[index];
 	const Rusdpb__RevisionTimesResponse *reply = NULL;
-	const char *error;
+	const char *error = "its response is from another cluster";
+	int code = RPC_UNAVAILABLE;
+	void *message;
 
 	if (member->is_useless)
 		return NULL;
 	if (member->client == NULL)
 		member->client = ctl_open(ctl.endpoints[index], &(bool){false}, &error);
 	if (member->client != NULL)
-		reply = ctl_try(member->client, &revision_times_method, &request->base, &error);
+		code =
+			ctl_call_on(member->client, &revision_times_method, &request->base, &message, &error);
+	if (code == RPC_OK)
+		reply = message;
 	member->is_useless =
 		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
 	live->has_times |= !member->is_useless;
+	if (member->is_useless && code != RPC_UNIMPLEMENTED)
+		ctl_complain("Warning: could not get times from %s: %s", ctl.endpoints[index], error);
 	return member->is_useless ? NULL : reply;
 }
 
@@ -314,7 +321,7 @@ explain_unknown_revision(const Live *live, uint64_t wall_ms, RevisionBounds boun
 	char oldest[INSTANT_TEXT_SIZE];
 
 	if (!live->has_times)
-		return "the server does not record times: it is not rusd, or too old";
+		return "the server has supplied no times: etcd and older versions of rusd record none";
 	if (wall_ms < bounds.oldest_ms)
 		return ctl_printf("the cluster's record of times begins at %s",
 						  instant_format(oldest, bounds.oldest_ms));

@@ -216,16 +216,19 @@ def test_bursts_and_escapes(store):
     store.delete(b"jobs/1", b"jobs/5")
     for i in range(50, 55):
         store.delete(b"jobs/%d" % i)
+    # A snapshot has no times, so a pause of this test cannot split the burst.
+    snapshot = store.node.directory + "/snapshot"
+    store.run("snapshot", "save", snapshot)
 
     def lines(*words):
-        return [re.sub(r" at \S+Z$", "", " ".join(line.split()[1:])) for line in store.run("history", *words).stdout.splitlines()]
-    assert lines("jobs/", "--prefix", "--after-revision=2") == [
+        return [" ".join(line.split()[1:]) for line in store.run("history", *words).stdout.splitlines()]
+    assert lines("jobs/", "--prefix", "--after-revision=2", "--snapshot", snapshot) == [
         '3 PUT "jobs/\\n\\x1b\\xff"', '4 DELETE "jobs/\\n\\x1b\\xff"', '5 PUT "jobs/kept"', '6 DELETE 49 keys with the prefix "jobs/", until revision 11']
     assert "recover --to-revision 5." in store.run("history", "--all").stderr
     assert len(lines("--all", "--expand")) == 152 and "secret" not in store.run("history", "--all", "-w", "json").stdout
     assert lines("--match=jobs/5?", "--deletes-only") == ['%d DELETE "jobs/%d"' % (7 + i, 50 + i) for i in range(5)]
     assert lines("jobs/\n\x1b\udcff", "--values") == ['3 PUT "jobs/\\n\\x1b\\xff" "\\x1b[2J"', '4 DELETE "jobs/\\n\\x1b\\xff" was "\\x1b[2J"']
-    result = history(store, "--all")
+    result = history(store, "--all", "--snapshot", snapshot)
     assert len(result["changes"]) == 152 and [(burst["keys"], burst["first_revision"]) for burst in result["bursts"]] == [(49, 6)]
     assert "add --prefix" in store.run("history", "jobs/").stderr
 

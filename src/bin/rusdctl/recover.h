@@ -43,6 +43,8 @@ typedef struct KeyFile
 	FILE *stream;
 	const char *name; /* for errors */
 	uint64_t unread;  /* bytes */
+	uint64_t skipped; /* bytes of a header, which keyfile_rewind() passes over */
+	bool is_sealed;   /* it ends with a digest */
 	Digest *digest;   /* of all that is written; may be NULL */
 	uint8_t *buffers[2];
 	size_t record_count; /* read so far */
@@ -62,6 +64,15 @@ extern bool keyfile_read(KeyFile *file, KeyState *state);
 /* Reads a record that must exist. */
 extern KeyState keyfile_expect(KeyFile *file);
 extern void keyfile_close(KeyFile *file);
+/* A sealed file ends with the SHA-256 of its records.  Begin it on the descriptor of an empty file. */
+extern KeyFile keyfile_begin_sealed(const char *path, int descriptor);
+extern void keyfile_seal(KeyFile *file);
+/* Opens a sealed file for reading.  Returns false unless its digest is right. */
+extern bool keyfile_open_sealed(KeyFile *file, const char *path, int descriptor);
+/* Syncs a named file and its directory. */
+extern void keyfile_sync(const KeyFile *file);
+extern void keyfile_write_ranges(KeyFile *file, const RestoreRange *ranges, size_t count);
+extern RestoreRange *keyfile_read_ranges(KeyFile *file, size_t count);
 /* Reports errno. */
 does_not_return extern void keyfile_fail(const KeyFile *file, const char *verb);
 

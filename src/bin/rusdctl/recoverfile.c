@@ -6,8 +6,12 @@
  */
 #include "rusd_fe.h"
 
+#include <fcntl.h>
+#include <libgen.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/port/fs.h"
 #include "base/port/scratch.h"
 #include "recover.h"
 
@@ -46,9 +50,13 @@ fail_reading(const KeyFile *file)
 KeyFile
 keyfile_temporary(void)
 {
-	KeyFile file = {.name = ctl_printf("a temporary file in %s ($TMPDIR)", scratch_directory())};
-	int descriptor = scratch_file(scratch_directory());
+	/* Not from ctl_alloc(), because a file may outlive the caller's ctl_release(). */
+	static char name[PATH_MAX];
+	KeyFile file = {.name = name};
+	int descriptor;
 
+	(void) snprintf(name, sizeof(name), "a temporary file in %s ($TMPDIR)", scratch_directory());
+	descriptor = scratch_file(scratch_directory());
 	if (descriptor < 0 || (file.stream = fdopen(descriptor, "w+")) == NULL)
 		keyfile_fail(&file, "create");
 	return file;
@@ -90,9 +98,11 @@ keyfile_rewind(KeyFile *file)
 
 	if (fflush(file->stream) != 0)
 		keyfile_fail(file, "write");
-	if (fseeko(file->stream, 0, SEEK_SET) != 0 || fstat(fileno(file->stream), &about) != 0)
+	if (fseeko(file->stream, (off_t) file->skipped, SEEK_SET) != 0 ||
+		fstat(fileno(file->stream), &about) != 0)
 		keyfile_fail(file, "read");
-	file->unread = (uint64_t) about.st_size;
+	file->unread = (uint64_t) Max(
+		about.st_size - (off_t) file->skipped - (file->is_sealed ? BOLT_DIGEST_BYTES : 0), 0);
 }
 
 static uint64_t
@@ -148,4 +158,81 @@ keyfile_close(KeyFile *file)
 	(void) fclose(file->stream);
 	for (size_t i = 0; i < lengthof(file->buffers); i++)
 		free(file->buffers[i]);
+}
+
+/* ---- files that outlive the run ---- */
+
+KeyFile
+keyfile_begin_sealed(const char *path, int descriptor)
+{
+	KeyFile file = {.name = path, .is_sealed = true};
+
+	if (descriptor < 0 || (file.stream = fdopen(descriptor, "w+")) == NULL)
+		keyfile_fail(&file, "create");
+	file.digest = digest_begin();
+	if (file.digest == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	return file;
+}
+
+void
+keyfile_seal(KeyFile *file)
+{
+	uint8_t digest[BOLT_DIGEST_BYTES];
+
+	digest_end(file->digest, digest);
+	file->digest = NULL;
+	if (fwrite(digest, sizeof(digest), 1, file->stream) != 1 || fflush(file->stream) != 0)
+		keyfile_fail(file, "write");
+}
+
+bool
+keyfile_open_sealed(KeyFile *file, const char *path, int descriptor)
+{
+	off_t size;
+	bool is_intact;
+
+	*file = (KeyFile){.name = path, .is_sealed = true};
+	if (descriptor < 0 || (size = lseek(descriptor, 0, SEEK_END)) < 0 ||
+		lseek(descriptor, 0, SEEK_SET) != 0)
+		keyfile_fail(file, "open");
+	file->unread = (uint64_t) Max(size - BOLT_DIGEST_BYTES, 0);
+	is_intact = digest_follows(descriptor, file->unread);
+	if (lseek(descriptor, 0, SEEK_SET) != 0 || (file->stream = fdopen(descriptor, "r")) == NULL)
+		keyfile_fail(file, "open");
+	return is_intact;
+}
+
+void
+keyfile_sync(const KeyFile *file)
+{
+	int directory = open(dirname(ctl_printf("%s", file->name)), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (directory < 0 || fsync(fileno(file->stream)) != 0 || fs_sync_directory(directory) != 0)
+		keyfile_fail(file, "sync");
+	close(directory);
+}
+
+void
+keyfile_write_ranges(KeyFile *file, const RestoreRange *ranges, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		keyfile_write(file, &(KeyState){.key = ranges[i].key, .value = ranges[i].range_end});
+}
+
+RestoreRange *
+keyfile_read_ranges(KeyFile *file, size_t count)
+{
+	RestoreRange *ranges;
+
+	if (count == 0 || count > file->unread)
+		fail_reading(file);
+	ranges = ctl_alloc(count * sizeof(*ranges));
+	for (size_t i = 0; i < count; i++)
+	{
+		KeyState range = keyfile_expect(file);
+
+		ranges[i] = (RestoreRange){copy_bytes(range.key), copy_bytes(range.value)};
+	}
+	return ranges;
 }

@@ -7,10 +7,8 @@
 #include "rusd_fe.h"
 
 #include <fcntl.h>
-#include <libgen.h>
 #include <unistd.h>
 
-#include "base/port/fs.h"
 #include "recover.h"
 
 #define UNDO_MAGIC "rusd-undo-1"
@@ -23,19 +21,7 @@ static bool
 open_verified(const char *path, KeyFile *file)
 {
 	/* O_NONBLOCK, because opening a FIFO would hang. */
-	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	off_t size;
-	bool is_intact;
-
-	*file = (KeyFile){.name = path};
-	if (descriptor < 0 || (size = lseek(descriptor, 0, SEEK_END)) < 0 ||
-		lseek(descriptor, 0, SEEK_SET) != 0)
-		keyfile_fail(file, "open");
-	file->unread = (uint64_t) Max(size - BOLT_DIGEST_BYTES, 0);
-	is_intact = digest_follows(descriptor, file->unread);
-	if (lseek(descriptor, 0, SEEK_SET) != 0 || (file->stream = fdopen(descriptor, "r")) == NULL)
-		keyfile_fail(file, "open");
-	return is_intact;
+	return keyfile_open_sealed(file, path, open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
 }
 
 static void
@@ -49,13 +35,7 @@ read_header(KeyFile *file, Plan *plan)
 	plan->source_cluster_id = (uint64_t) header.lease;
 	plan->source_revision = header.mod_revision;
 	plan->range_count = (size_t) header.version;
-	plan->ranges = ctl_alloc(plan->range_count * sizeof(*plan->ranges));
-	for (size_t i = 0; i < plan->range_count; i++)
-	{
-		KeyState range = keyfile_expect(file);
-
-		plan->ranges[i] = (RestoreRange){copy_bytes(range.key), copy_bytes(range.value)};
-	}
+	plan->ranges = keyfile_read_ranges(file, plan->range_count);
 }
 
 KeyFile
@@ -96,28 +76,19 @@ covers_plan(KeyFile *file, Plan *plan)
 static void
 write_records(KeyFile *file, Plan *plan)
 {
-	uint8_t digest[BOLT_DIGEST_BYTES];
 	Step step;
 
-	file->digest = digest_begin();
-	if (file->digest == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
 	keyfile_write(file, &(KeyState){.key = undo_magic,
 									.mod_revision = plan->revision,
 									.version = (int64_t) plan->range_count,
 									.lease = (int64_t) plan->cluster_id});
-	for (size_t i = 0; i < plan->range_count; i++)
-		keyfile_write(file,
-					  &(KeyState){.key = plan->ranges[i].key, .value = plan->ranges[i].range_end});
+	keyfile_write_ranges(file, plan->ranges, plan->range_count);
 	while (plan_next_write(plan, &step))
 	{
 		keyfile_write(file, &step.before);
 		keyfile_write(file, &step.after);
 	}
-	digest_end(file->digest, digest);
-	file->digest = NULL;
-	if (fwrite(digest, sizeof(digest), 1, file->stream) != 1 || fflush(file->stream) != 0)
-		keyfile_fail(file, "write");
+	keyfile_seal(file);
 }
 
 static void
@@ -130,9 +101,8 @@ remove_unfinished(void)
 void
 undo_save(const char *path, Plan *plan)
 {
-	int descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	int descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	KeyFile file = {.name = path};
-	int directory;
 
 	if (descriptor < 0 && errno != EEXIST)
 		keyfile_fail(&file, "create");
@@ -141,9 +111,7 @@ undo_save(const char *path, Plan *plan)
 	{
 		unfinished_path = path;
 		(void) atexit(remove_unfinished);
-		file.stream = fdopen(descriptor, "w");
-		if (file.stream == NULL)
-			keyfile_fail(&file, "create");
+		file = keyfile_begin_sealed(path, descriptor);
 		write_records(&file, plan);
 	}
 	else if (!open_verified(path, &file) || !covers_plan(&file, plan))
@@ -152,10 +120,7 @@ undo_save(const char *path, Plan *plan)
 				 "--undo-file",
 				 path);
 	/* The run that wrote an existing file may have been killed before it got here. */
-	directory = open(dirname(ctl_printf("%s", path)), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory < 0 || fsync(fileno(file.stream)) != 0 || fs_sync_directory(directory) != 0)
-		keyfile_fail(&file, "sync");
+	keyfile_sync(&file);
 	unfinished_path = NULL;
-	close(directory);
 	keyfile_close(&file);
 }

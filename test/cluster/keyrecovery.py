@@ -77,6 +77,15 @@ class Store:
         assert text in self.run("recover", "--apply", *words, status=status, **options).stderr
         assert self.revision() == revision
 
+    def compact(self):
+        """Discards all history.  The put keeps a delete from being the compaction's own revision."""
+        revision = self.client.put(b"compacted", b"").header.revision
+        self.run("compaction", "--physical", revision)
+        return revision
+
+    def selected(self, prefix=b"jobs/"):
+        return {key: value for key, value in self.content().items() if key.startswith(prefix)}
+
     def changes(self, *words):
         return [line.split("\t") for line in self.run("snapshot", "changes", *words, status=None).stdout.splitlines()]
 
@@ -96,6 +105,10 @@ def failures(plan):
 
 def counts(plan):
     return {name: value for name, value in plan["result"].items() if type(value) is int and value}
+
+
+def saved_sources():
+    return sorted(Path(os.environ["TMPDIR"]).glob("rusd-recover*"))
 
 
 def flipped(data):
@@ -131,7 +144,7 @@ def test_actions_and_undo(store, tmp_path):
     damaged, revision = store.content(), store.revision()
 
     text = store.run("recover", *words).stdout
-    assert 'create       "k/\\n\\x1b\\xff"\n' in text and "is atomic" in text and "secret" not in text
+    assert 'create       "k/\\n\\x1b\\xff"\n' in text and "is atomic" in text and "secret" not in text and "would never expire" in text
     assert text.count("cluster %x," % store.client.range(b"x").header.cluster_id) == 2
     assert "not atomic: it takes 2" in store.run("recover", *words, "--overwrite", "--max-txn-ops=1").stdout
     assert actions(store.recover(*words)) == {b"k/\n\x1b\xff": "create", b"k/same": "unchanged", b"k/changed": "keep-changed", b"k/new": "keep-new",
@@ -160,7 +173,7 @@ def test_actions_and_undo(store, tmp_path):
 def test_manual(ctl, program, tmp_path):
     """test/clients/kubernetes.py runs the page's "bash" blocks."""
     def masked(text):
-        return re.sub(r"cluster [0-9a-f]+,|\d{4}-\S+Z", "*", text)
+        return re.sub(r"cluster [0-9a-f]+,|\d{4}-\S+Z|/\S+/rusd-recover\S+", "*", text)
     page = Path(TOP, "doc/recover.md").read_text().replace("/var/backups/archive", str(tmp_path))
     steps = STEP.findall(page)
     assert sum(bool(expected) for _, expected in steps) == page.count("```text") > 0
@@ -472,7 +485,7 @@ def test_unset_variables_and_wrong_options(store):
     for text, *words in (("use --all", "", "--prefix", target), ("use --all", "jobs/", "", "--prefix", target), ("or --all", "--prefix", target),
                          ("--all cannot", "jobs/", "--all", target), ("must not be empty", "--all", "--archive=", target),
                          ("must be positive", "--all", "--to-revision=0"), ("needs --to-revision", "--all"), ("--undo cannot", "jobs/", "--undo=file"),
-                         ("needs --archive", "--all", "--to-time=2027-01-01T00:00:00Z"), ("at least 1", "--all", target, "--max-txn-ops=0")):
+                         ("only one of", "--all", target, "--to-time=20m"), ("at least 1", "--all", target, "--max-txn-ops=0")):
         store.refuses(text, *words, status=USAGE)
     store.recover("", "--prefix", "--all", target, "--apply")
     assert store.content() == JOBS
@@ -508,7 +521,7 @@ def test_backup_without_cluster_id(store, etcd, tmp_path):
 
 @pytest.mark.quick
 def test_completion(ctl):
-    for words, wanted in ((["reco"], "recover"), (["recover", "--del"], "--delete-new"), (["snapshot", "changes", "--times"], "--times")):
+    for words, wanted in ((["reco"], "recover"), (["recover", "--delete-"], "--delete-new"), (["snapshot", "changes", "--times"], "--times")):
         assert subprocess.check_output([ctl, "__complete", *words], text=True).split()[0] == wanted
 
 

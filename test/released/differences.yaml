@@ -16,6 +16,11 @@
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
 ea38ccd:
+  - suite: test/cluster/keyrecovery.py
+    test: test_unset_variables_and_wrong_options
+    lifted: recover --to-time works without an archive
+    old: '("needs --archive", "--all", "--to-time=2027-01-01T00:00:00Z"), '
+    new: ''
   - suite: test/cluster/archive_reading.py
     test: test_rehearsal_compares_with_the_cluster
     corrected: another history with the same cluster ID was reported as a fault of the archive

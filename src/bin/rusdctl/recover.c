@@ -2,17 +2,18 @@
  * recover.c
  *	  recover: copies keys from the history, a snapshot or an archive into a running cluster.
  *
- * This file checks the options and the source.  All that can fail without the cluster comes before
- * the first write [ctl-11].
+ * This file checks the options and the source, and orders the steps.  All that can fail without the
+ * cluster comes before the first write [ctl-11].
  *
  * src/bin/rusdctl/recover.c
  */
 #include "rusd_fe.h"
 
-#include "base/port/scratch.h"
+#include "base/port/clock.h"
 #include "recover.h"
 #include "remotearchive.h"
-#include "snapshot.h"
+#include "selection.h"
+#include "timeoption.h"
 
 /*
  * A server's gRPC layer accepts 512 KiB more than its --max-request-bytes.  So a batch below this
@@ -23,18 +24,24 @@
 
 static struct
 {
-	const char *snapshot, *archive, *time, *undo_file, *undo;
-	int64_t revision, max_ops;
-	bool prefix, all, apply, overwrite, delete_new, other_cluster, skip_hash_check;
-} given = {.revision = NO_REVISION, .max_ops = BATCH_DEFAULT_OPS};
+	const char *match, *snapshot, *archive, *time, *since, *undo_file, *undo, *resume;
+	int64_t revision, after, max_ops;
+	bool prefix, all, apply, overwrite, delete_new;
+	bool other_cluster, skip_hash_check, skip_quota_check;
+} given = {.revision = NO_REVISION, .after = NO_REVISION, .max_ops = BATCH_DEFAULT_OPS};
 
 Flag recover_flags[] = {
 	{"prefix", FLAG_BOOL, &given.prefix, "treat each KEY as a prefix"},
+	{"match", FLAG_TEXT, &given.match, "select keys by a glob pattern, in which * also matches /"},
 	{"all", FLAG_BOOL, &given.all, "select all keys"},
+	{"deleted-since", FLAG_TEXT, &given.since,
+	 "recover the last value of each key deleted since this time, such as 20m or 09:12"},
+	{"deleted-after-revision", FLAG_INT, &given.after,
+	 "the same for deletes after this revision, where times are unknown"},
 	{"to-revision", FLAG_INT, &given.revision, "recover the state at this revision",
 	 "the newest in a snapshot or archive"},
 	{"to-time", FLAG_TEXT, &given.time,
-	 "recover an archive's state at \"2026-12-21 14:03:20\" (local time) or 2026-12-21T13:03:20Z"},
+	 "recover the state at this time, such as 20m, 09:12 or 2026-12-21T13:03:20Z"},
 	{"snapshot", FLAG_TEXT, &given.snapshot,
 	 "snapshot file to read; with --archive, the base backup"},
 	{"archive", FLAG_TEXT, &given.archive, "archive directory with backups and WAL parts"},
@@ -45,23 +52,24 @@ Flag recover_flags[] = {
 	{"undo-file", FLAG_TEXT, &given.undo_file,
 	 "save the affected keys in this new file first; required to overwrite or delete"},
 	{"undo", FLAG_TEXT, &given.undo, "revert the recovery that wrote this undo file"},
+	{"resume", FLAG_TEXT, &given.resume,
+	 "continue the recovery that saved its source in this file"},
 	{"other-cluster", FLAG_BOOL, &given.other_cluster, "accept a source with another cluster ID"},
 	{"skip-hash-check", FLAG_BOOL, &given.skip_hash_check,
 	 "accept a snapshot without a checksum, such as a copy of etcd's database"},
+	{"skip-quota-check", FLAG_BOOL, &given.skip_quota_check,
+	 "write even if the keys do not seem to fit the quota"},
 	{"max-txn-ops", FLAG_INT, &given.max_ops, "maximum keys per transaction", "128"},
 	{0}};
-
-static bool
-has_archive(void)
-{
-	return given.archive != NULL || remote_archive != NULL;
-}
 
 static void
 check_options(int argc)
 {
-	bool has_revision = given.revision != NO_REVISION;
-	bool has_source = has_revision || given.snapshot != NULL || has_archive();
+	int points = (given.revision != NO_REVISION) + (given.time != NULL) +
+				 (given.after != NO_REVISION) + (given.since != NULL);
+	bool has_source =
+		points > 0 || given.snapshot != NULL || given.archive != NULL || remote_archive != NULL;
+	bool has_selection = argc > 0 || given.all || given.match != NULL;
 
 	/* An unset shell variable must not select a default. */
 	for (const Flag *flag = recover_flags; flag->name != NULL; flag++)
@@ -69,25 +77,58 @@ check_options(int argc)
 			ctl_fail(EXIT_BAD_ARGS, "--%s must not be empty", flag->name);
 	if (ctl.format != OUTPUT_SIMPLE && ctl.format != OUTPUT_JSON)
 		ctl_fail(EXIT_UNSUPPORTED, "recover supports only the output formats simple and json");
-	if (has_revision && (given.revision < 1 || given.time != NULL))
-		ctl_fail(EXIT_BAD_ARGS,
-				 "--to-revision must be positive, and cannot be used with --to-time");
-	if (given.time != NULL && !has_archive())
-		ctl_fail(EXIT_BAD_ARGS, "--to-time needs --archive or --archive-remote");
+	if (points > 1)
+		ctl_fail(EXIT_BAD_ARGS, "give only one of --deleted-since, --deleted-after-revision, "
+								"--to-time and --to-revision");
+	if (given.revision != NO_REVISION && given.revision < 1)
+		ctl_fail(EXIT_BAD_ARGS, "--to-revision must be positive");
+	if (given.after != NO_REVISION && given.after < 1)
+		ctl_fail(EXIT_BAD_ARGS, "--deleted-after-revision must be positive");
 	if (given.undo != NULL)
 	{
-		if (argc > 0 || given.all || given.prefix || has_source || given.overwrite ||
-			given.delete_new)
+		if (has_selection || given.prefix || has_source || given.resume != NULL ||
+			given.overwrite || given.delete_new)
 			ctl_fail(
 				EXIT_BAD_ARGS,
 				"--undo cannot be used with keys, another source, --overwrite or --delete-new");
 	}
-	else if (argc == 0 && !given.all)
-		ctl_fail(EXIT_BAD_ARGS, "recover needs a key, a prefix or --all");
+	else if (given.resume != NULL)
+	{
+		if (has_selection || given.prefix || has_source)
+			ctl_fail(EXIT_BAD_ARGS,
+					 "--resume cannot be used with keys or another source: the file has both");
+	}
+	else if (!has_selection)
+		ctl_fail(EXIT_BAD_ARGS, "recover needs a key, a prefix, --match or --all");
 	else if (!has_source)
-		ctl_fail(EXIT_BAD_ARGS,
-				 "recover needs --to-revision, --snapshot, --archive or --archive-remote");
+		ctl_fail(EXIT_BAD_ARGS, "recover needs --to-revision, --to-time, --deleted-since, "
+								"--snapshot, --archive or --archive-remote");
 }
+
+static Origin
+given_origin(void)
+{
+	Origin origin = {.snapshot = given.snapshot,
+					 .archive = given.archive,
+					 .skips_digest = given.skip_hash_check,
+					 .revision = Max(Max(given.revision, given.after), 0),
+					 .time = given.since != NULL ? given.since : given.time};
+	const char *option = given.since != NULL ? "deleted-since" : "to-time";
+	Instant instant;
+
+	if (origin.time == NULL)
+		return origin;
+	instant = time_option(option, origin.time);
+	/* 0 would mean no time. */
+	origin.wall_ms = given.since != NULL ? Max(instant.first_ms, 1) : instant.last_ms;
+	/* The replay of an archive refuses such a target itself, and shows where the archive ends. */
+	if (instant.first_ms > clock_os.wall_ns(&clock_os) / NS_PER_MS &&
+		(given.since != NULL || !origin_has_archive(&origin)))
+		ctl_fail(EXIT_BAD_ARGS, "--%s is in the future: check the time zone", option);
+	return origin;
+}
+
+/* ---- the selection ---- */
 
 static int
 compare_arguments(const void *a, const void *b)
@@ -122,57 +163,22 @@ select_ranges(Plan *plan, size_t count, char **arguments)
 		select_range(plan, (char *) ctl_alloc(1));
 }
 
-static KeyFile
-read_history(Plan *plan)
-{
-	if (given.revision > plan->revision)
-		ctl_fail(EXIT_ERROR,
-				 "revision %" PRId64 " is a future revision: the cluster is at %" PRId64,
-				 given.revision, plan->revision);
-	plan->source_cluster_id = plan->cluster_id;
-	plan->source_revision = given.revision;
-	return cluster_copy(plan, given.revision, true);
-}
-
 static void
-check_digest(const char *path)
+select_pattern(Plan *plan, int argc, char **argv)
 {
-	BoltFile file;
+	Selection selection = selection_of_arguments(argc, argv, given.prefix, given.match);
 
-	dbfile_open(&file, path);
-	if (file.digest == NULL && !given.skip_hash_check)
-		ctl_fail(EXIT_ERROR,
-				 "%s has no checksum: it is truncated, or a copy of a member's database, which "
-				 "needs --skip-hash-check",
-				 path);
-	bolt_close(&file);
+	if (given.all || option_count(recover_flags, "match") > 1)
+		ctl_fail(EXIT_BAD_ARGS, "--match cannot be used with --all or another --match");
+	/* Like an empty prefix, this is what an unset variable leaves of "$PREFIX*". */
+	if (given.match[strspn(given.match, "*")] == '\0')
+		ctl_fail(EXIT_BAD_ARGS, "the pattern matches every key: to select all keys, use --all");
+	plan->ranges = ctl_alloc(sizeof(*plan->ranges));
+	plan->ranges[plan->range_count++] = (RestoreRange){selection.key, selection.range_end};
+	plan->pattern = given.match;
 }
 
-static KeyFile
-read_backup(Plan *plan, RestoreTarget target)
-{
-	RestoreSource source =
-		has_archive()
-			? archive_source(given.snapshot, given.archive, target, false)
-			: (RestoreSource){.path = resolve_snapshot(given.snapshot, scratch_directory())};
-	KeyFile keys = keyfile_temporary();
-	KeyExtract extract = {.ranges = plan->ranges,
-						  .range_count = plan->range_count,
-						  .output = keys.stream,
-						  .revision = target.revision};
-
-	if (source.path != NULL)
-		check_digest(source.path);
-	else
-		source.archive->skips_digest = given.skip_hash_check;
-	offline_begin("recover", "info", NULL);
-	if (!restore_extract_source(&source, &extract))
-		leave(EXIT_ERROR);
-	plan->source_cluster_id = extract.cluster_id;
-	plan->source_revision = extract.revision;
-	keyfile_rewind(&keys);
-	return keys;
-}
+/* ---- checks of the source ---- */
 
 static void
 check_source_cluster(const Plan *plan)
@@ -187,73 +193,144 @@ check_source_cluster(const Plan *plan)
 				 hex_id(plan->source_cluster_id), hex_id(plan->cluster_id));
 }
 
+does_not_return static void
+fail_empty(const Plan *plan, const RestoreRange *range)
+{
+	Bytes name = selection_name(range);
+	bool is_key = plan->pattern == NULL && range->range_end.length == 0;
+	const char *which =
+		plan->pattern != NULL
+			? ctl_printf("that matches %s", quoted(plan->pattern, strlen(plan->pattern)))
+			: ctl_printf("%s%s", is_key ? "" : "with the prefix ", quoted(name.data, name.length));
+
+	print_warnings();
+	if (plan->is_undelete)
+		ctl_fail(EXIT_ERROR,
+				 "the source has no key %s that was deleted in that period: check the spelling, "
+				 "%sor begin earlier",
+				 which, is_key ? "add --prefix, " : "");
+	ctl_fail(EXIT_ERROR,
+			 "the source has no key %s at revision %" PRId64
+			 ": check the spelling, %sor choose a point before the delete",
+			 which, plan->source_revision, is_key ? "add --prefix, " : "");
+}
+
 /* Each range counts by itself, or --delete-new would empty a mistyped one among several. */
 static void
 check_selection(const Plan *plan, KeyFile *source)
 {
 	for (size_t i = 0; i < plan->range_count; i++)
 	{
-		Bytes name = selection_name(&plan->ranges[i]);
-		bool is_prefix = plan->ranges[i].range_end.length > 0;
 		KeyState state;
 
 		do
 		{
 			if (!keyfile_read(source, &state))
-				ctl_fail(EXIT_ERROR,
-						 "the source has no key %s%s at revision %" PRId64
-						 ": check the spelling, %sor choose a point before the delete",
-						 is_prefix ? "with the prefix " : "", quoted(name.data, name.length),
-						 plan->source_revision, is_prefix ? "" : "add --prefix, ");
+				fail_empty(plan, &plan->ranges[i]);
 		} while (!selection_has(&plan->ranges[i], state.key));
 	}
 	keyfile_rewind(source);
 }
 
-static KeyFile
-read_source(Plan *plan, int argc, char **argv)
+static void
+check_undelete(const Plan *plan)
 {
-	RestoreTarget target = {.revision = Max(given.revision, 0),
-							.wall_ms = given.time != NULL ? archive_time(given.time) : 0};
+	if (plan->is_undelete && plan->deletes_new)
+		ctl_fail(EXIT_BAD_ARGS, "--delete-new needs the state at one point, but this source has "
+								"only deleted keys: use --to-time or --to-revision");
+}
 
-	if (plan->is_undo)
-		return undo_open(given.undo, plan);
-	select_ranges(plan, (size_t) argc, argv);
+/* ---- the run ---- */
+
+/* These return the source: `unsaved`, which the caller must close, or else the saved source. */
+
+static KeyFile *
+open_undo(Plan *plan, KeyFile *unsaved)
+{
+	*unsaved = undo_open(given.undo, plan);
+	cluster_identify(plan);
+	check_source_cluster(plan);
+	return unsaved;
+}
+
+static KeyFile *
+open_resumed(Plan *plan)
+{
+	KeyFile *source = saved_open(given.resume, plan, given.apply);
+
+	check_undelete(plan);
+	cluster_identify(plan);
+	check_source_cluster(plan);
+	return source;
+}
+
+static KeyFile *
+open_source(Plan *plan, KeyFile *unsaved, int argc, char **argv)
+{
+	Origin origin;
+	KeyFile *saved;
+
+	check_undelete(plan);
+	if (given.match != NULL)
+		select_pattern(plan, argc, argv);
+	else
+		select_ranges(plan, (size_t) argc, argv);
+	origin = given_origin();
 	/* Report a wrong endpoint or password before a long download. */
 	cluster_identify(plan);
-	return given.snapshot != NULL || has_archive() ? read_backup(plan, target) : read_history(plan);
+	saved = saved_find(&origin, plan, given.apply);
+	if (saved == NULL)
+		*unsaved = origin_read(&origin, plan);
+	else if (!plan->is_undelete || !origin_is_cluster(&origin) ||
+			 !add_later_deletes(plan, saved, unsaved))
+		unsaved = NULL;
+	cluster_identify(plan);
+	check_source_cluster(plan);
+	if (saved == NULL)
+		check_selection(plan, unsaved);
+	/* Save before anything else can fail, because a compaction may come at any time. */
+	if (given.apply && (unsaved != NULL || saved_lacks_options(plan)))
+		return saved_write(&origin, plan, unsaved != NULL ? unsaved : saved);
+	return unsaved != NULL ? unsaved : saved;
 }
 
 int
 run_recover(int argc, char **argv)
 {
-	Plan plan = {.overwrites = given.overwrite,
+	Plan plan = {.is_undelete = given.since != NULL || given.after != NO_REVISION,
+				 .overwrites = given.overwrite,
 				 .deletes_new = given.delete_new,
 				 .is_undo = given.undo != NULL,
 				 .batch_limit = {batch_checked_ops(given.max_ops), TRANSACTION_BYTES_MAX}};
-	KeyFile source, current;
+	KeyFile unsaved, current;
+	KeyFile *source;
 
 	check_options(argc);
 	ctl_know_password(&ctl.access);
-	source = read_source(&plan, argc, argv);
-	cluster_identify(&plan);
-	check_source_cluster(&plan);
-	if (!plan.is_undo)
-		check_selection(&plan, &source);
+	source = plan.is_undo           ? open_undo(&plan, &unsaved)
+			 : given.resume != NULL ? open_resumed(&plan)
+									: open_source(&plan, &unsaved, argc, argv);
 	current = cluster_copy(&plan, plan.revision, false);
-	plan_build(&plan, &source, &current);
-	keyfile_close(&source);
+	plan_build(&plan, source, &current);
 	keyfile_close(&current);
+	if (source == &unsaved)
+		keyfile_close(&unsaved);
 
-	if (given.apply && given.undo_file != NULL && plan.writes > 0)
-		undo_save(given.undo_file, &plan);
 	/* An undo replaces only values that are in its own file. */
-	else if (given.apply && !plan.is_undo && plan.writes > plan.totals[ACTION_CREATE])
+	if (given.apply && given.undo_file == NULL && !plan.is_undo &&
+		plan.writes > plan.totals[ACTION_CREATE])
 		ctl_fail(EXIT_BAD_ARGS,
 				 "the plan overwrites or deletes keys: add --undo-file=FILE to save them first");
+	if (!plan.is_undo)
+		check_stale_values(&plan);
+	if (!given.skip_quota_check)
+		quota_check(&plan, given.apply);
+	if (given.apply && given.undo_file != NULL && plan.writes > 0)
+		undo_save(given.undo_file, &plan);
 	print_plan(&plan, given.apply);
 	if (given.apply)
 		plan_apply(&plan);
+	saved_finish(&plan, given.apply);
 	keyfile_close(&plan.steps);
 	return 0;
 }

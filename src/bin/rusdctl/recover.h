@@ -76,6 +76,18 @@ extern RestoreRange *keyfile_read_ranges(KeyFile *file, size_t count);
 /* Reports errno. */
 does_not_return extern void keyfile_fail(const KeyFile *file, const char *verb);
 
+/* ==== recoversort.c ==== */
+
+/* An external merge sort by key, which keeps the state that was added last for each key. */
+typedef struct KeySort KeySort;
+
+extern KeySort *keysort_begin(void);
+extern void keysort_add(KeySort *sort, const KeyState *state);
+/* Frees the sort, and returns a temporary file. */
+extern KeyFile keysort_end(KeySort *sort);
+/* Merges the rest of two files in key order into a temporary one.  `newer` wins for equal keys. */
+extern KeyFile keyfile_merge(KeyFile *older, KeyFile *newer);
+
 /* ==== recoverplan.c ==== */
 
 typedef enum Action
@@ -102,6 +114,8 @@ typedef struct Plan
 {
 	RestoreRange *ranges; /* ascending and disjoint; each is one key or one prefix */
 	size_t range_count;
+	const char *pattern; /* NULL: all keys of the ranges */
+	bool is_undelete;    /* the source has the last values of deleted keys, not one revision */
 	bool overwrites;
 	bool deletes_new;
 	bool is_undo;
@@ -111,6 +125,12 @@ typedef struct Plan
 	int64_t revision;
 	uint64_t source_cluster_id; /* 0: unknown */
 	int64_t source_revision;
+	bool lacks_deletes;     /* the source of an undelete does not cover the whole period */
+	const char *saved_path; /* of the saved source, or NULL */
+
+	/* Set by check_stale_values(). */
+	bool is_stale_known;
+	uint64_t stale_keys;
 
 	/* Set by plan_build(). */
 	KeyFile steps; /* in key order */
@@ -123,6 +143,8 @@ typedef struct Plan
 /* Returns the key or prefix that the user has named. */
 extern Bytes selection_name(const RestoreRange *range);
 extern bool selection_has(const RestoreRange *range, Bytes key);
+/* Does a key of the ranges match the pattern, if there is one? */
+extern bool plan_matches(const Plan *plan, Bytes key);
 /* Merges two files in key order.  For an undo, `source` has two states per key. */
 extern void plan_build(Plan *plan, KeyFile *source, KeyFile *current);
 /* These iterate after keyfile_rewind(&plan->steps).  A step is valid until the next one. */
@@ -158,6 +180,10 @@ extern KeyFile cluster_copy(const Plan *plan, int64_t revision, bool is_source);
 extern bool cluster_read(Bytes key, int64_t revision, KeyState *state, const char **error);
 /* Sends one transaction, once.  After WRITE_UNCERTAIN, a read must succeed before the next one. */
 extern WriteResult cluster_write(const Step *steps, size_t count, const char **error);
+/* Returns NULL if the endpoint does not report its status, or reports no quota. */
+extern const Etcdserverpb__StatusResponse *cluster_quota_status(void);
+/* Is the endpoint rusd, which compresses values unless that is turned off? */
+extern bool cluster_may_compress(void);
 /* The time at which to give up on an outage that begins now. */
 extern int64_t cluster_retry_deadline(void);
 
@@ -175,10 +201,62 @@ typedef struct Outcome
 	const char *error; /* why the run has stopped early, or NULL */
 } Outcome;
 
+/* Keeps a warning for print_warnings(), so that a long plan does not push it off the screen. */
+extern void defer_warning(const char *text);
+extern void print_warnings(void);
 /* If `will_apply` is set, print_outcome() must complete the output. */
 extern void print_plan(Plan *plan, bool will_apply);
 extern void print_failed_key(const char *reason, Bytes key);
 extern void print_outcome(const Plan *plan, const Outcome *outcome);
+
+/* ==== recoversource.c ==== */
+
+/* The source as the options name it. */
+typedef struct Origin
+{
+	const char *snapshot;
+	const char *archive; /* the directory; see also remote_archive */
+	bool skips_digest;
+	/* The point to recover to, or where the deletes of an undelete begin.  At most one is set. */
+	int64_t revision;
+	const char *time; /* as typed */
+	uint64_t wall_ms; /* what `time` means in this run */
+} Origin;
+
+extern bool origin_has_archive(const Origin *origin);
+extern bool origin_is_cluster(const Origin *origin);
+/* Returns the selected keys in key order, and sets the plan's source. */
+extern KeyFile origin_read(const Origin *origin, Plan *plan);
+/*
+ * Adds the keys that the cluster has deleted after the source of an undelete was read.  Returns false,
+ * and leaves *extended unset, if there are none.
+ */
+extern bool add_later_deletes(Plan *plan, KeyFile *source, KeyFile *extended);
+/* Warns if keys were written between the source's revision and their delete. */
+extern void check_stale_values(Plan *plan);
+
+/* ==== recoversaved.c ==== */
+
+/*
+ * The saved source (doc/formats/saved-source.md).  A process has at most one, which stays open until
+ * saved_finish().  If the program fails meanwhile, its last words name the file.
+ */
+
+/* Returns what an unfinished run with the same selection, source and target has saved, or NULL. */
+extern KeyFile *saved_find(const Origin *origin, Plan *plan, bool will_apply);
+/* Returns the named file, and sets the plan's selection and source. */
+extern KeyFile *saved_open(const char *path, Plan *plan, bool will_apply);
+/* Makes the keys durable, replaces an open saved source, closes `keys`, and returns the new file. */
+extern KeyFile *saved_write(const Origin *origin, Plan *plan, KeyFile *keys);
+/* Has the plan options that the saved source does not record yet? */
+extern bool saved_lacks_options(const Plan *plan);
+/* Closes the file.  After a successful write of the plan, removes it if no run still needs it. */
+extern void saved_finish(const Plan *plan, bool was_applied);
+
+/* ==== recoverquota.c ==== */
+
+/* If the writes would exceed the quota, ends the program, or warns in a preview. */
+extern void quota_check(Plan *plan, bool will_apply);
 
 /* ==== recoverapply.c ==== */
 

@@ -188,7 +188,8 @@ continue_after(Etcdserverpb__RangeRequest *request, ProtobufCBinaryData last, ui
 }
 
 static void
-copy_range(KeyFile *file, const RestoreRange *range, int64_t revision, bool is_source)
+copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t revision,
+		   bool is_source)
 {
 	Progress progress =
 		progress_begin_plain(is_source ? "reading the history" : "reading the cluster", 0);
@@ -219,7 +220,8 @@ copy_range(KeyFile *file, const RestoreRange *range, int64_t revision, bool is_s
 		{
 			KeyState state = state_of(reply->kvs[i]);
 
-			keyfile_write(file, &state);
+			if (plan_matches(plan, state.key))
+				keyfile_write(file, &state);
 			bytes += state.key.length + state.value.length;
 		}
 		more = reply->more;
@@ -248,9 +250,29 @@ cluster_copy(const Plan *plan, int64_t revision, bool is_source)
 	KeyFile file = keyfile_temporary();
 
 	for (size_t i = 0; i < plan->range_count; i++)
-		copy_range(&file, &plan->ranges[i], revision, is_source);
+		copy_range(&file, plan, &plan->ranges[i], revision, is_source);
 	keyfile_rewind(&file);
 	return file;
+}
+
+const Etcdserverpb__StatusResponse *
+cluster_quota_status(void)
+{
+	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const Etcdserverpb__StatusResponse *status =
+		ctl_try(cluster.client, &status_method, &request.base, &(const char *){NULL});
+
+	return status != NULL && status->dbsizequota != 0 ? status : NULL;
+}
+
+bool
+cluster_may_compress(void)
+{
+	Rusdpb__UpgradeRequest request = RUSDPB__UPGRADE_REQUEST__INIT;
+
+	/* This only reads the feature level.  Even a refusal shows that the server has the method. */
+	return ctl_call_on(cluster.client, &upgrade_method, &request.base, &(void *){NULL},
+					   &(const char *){NULL}) != RPC_UNIMPLEMENTED;
 }
 
 /* A missing key has the mod_revision 0. */

@@ -6,6 +6,7 @@
  */
 #include "rusd_fe.h"
 
+#include "base/utils/glob.h"
 #include "base/utils/progress.h"
 #include "recover.h"
 
@@ -27,6 +28,12 @@ selection_has(const RestoreRange *range, Bytes key)
 	if (range->range_end.length > 0)
 		key.length = Min(key.length, name.length);
 	return compare_bytes(key, name) == 0;
+}
+
+bool
+plan_matches(const Plan *plan, Bytes key)
+{
+	return plan->pattern == NULL || glob_matches(plan->pattern, key);
 }
 
 size_t
@@ -129,8 +136,8 @@ plan_build(Plan *plan, KeyFile *source, KeyFile *current)
 
 		if (plan->is_undo && order <= 0)
 			recovered = keyfile_expect(source);
-		/* An undo concerns only the keys in its file. */
-		if (!plan->is_undo || order <= 0)
+		/* An undo or undelete concerns only the keys in its source. */
+		if (order <= 0 || !(plan->is_undo || plan->is_undelete))
 		{
 			step.action = choose_action(plan, &step.before, &step.after, &recovered);
 			add_step(plan, step, &batch);

@@ -16,6 +16,7 @@ static const char *const action_names[ACTION_COUNT] = {
 	[ACTION_UNCHANGED] = "unchanged"};
 
 static bool list_has_items;
+static List warnings;
 
 static bool
 is_json(void)
@@ -141,6 +142,20 @@ print_segments(Plan *plan)
 
 /* ---- the plan and its outcome ---- */
 
+void
+defer_warning(const char *text)
+{
+	append(&warnings, ctl_printf("%s", text));
+}
+
+void
+print_warnings(void)
+{
+	for (size_t i = 0; i < warnings.count; i++)
+		ctl_complain("Warning: %s", (const char *) warnings.items[i]);
+	warnings.count = 0;
+}
+
 static void
 print_clusters(const Plan *plan)
 {
@@ -153,10 +168,10 @@ print_clusters(const Plan *plan)
 			   is_known ? ctl_printf("\"%s\"", source) : "null", plan->source_revision,
 			   hex_id(plan->cluster_id), plan->revision);
 	else
-		printf("Source: cluster %s, revision %" PRId64 "\nTarget: cluster %s, revision %" PRId64
-			   "\n",
-			   is_known ? source : "unknown", plan->source_revision, hex_id(plan->cluster_id),
-			   plan->revision);
+		printf("Source: cluster %s, %s %" PRId64 "\nTarget: cluster %s, revision %" PRId64 "\n",
+			   is_known ? source : "unknown",
+			   plan->is_undelete ? "deletes up to revision" : "revision", plan->source_revision,
+			   hex_id(plan->cluster_id), plan->revision);
 }
 
 static void
@@ -166,6 +181,12 @@ print_advice(const Plan *plan, bool will_apply)
 		puts("Keys that have another value now are kept, unless you add --overwrite.");
 	if (plan->totals[ACTION_KEEP_NEW] > 0)
 		puts("Keys that the source lacks are kept, unless you add --delete-new.");
+	if (plan->totals[ACTION_SKIP_LEASED] > 0)
+		puts("Keys that had or have a lease are skipped: without it, a lock or registration would "
+			 "never expire.\nTheir clients must write them again.");
+	if (plan->transactions > 0 && will_apply && plan->saved_path != NULL)
+		printf("The source values stay in %s until the recovery has succeeded.\n",
+			   printable(plan->saved_path));
 	if (plan->transactions == 0)
 		puts("There is nothing to write.");
 	else if (plan->transactions == 1)
@@ -174,6 +195,21 @@ print_advice(const Plan *plan, bool will_apply)
 		printf("The plan is not atomic: it takes %" PRIu64 " transactions.\n", plan->transactions);
 	if (plan->transactions > 0 && !will_apply)
 		puts("This is a preview.  To write it, add --apply.");
+}
+
+static void
+print_json_summary(const Plan *plan)
+{
+	const Field fields[] = {
+		{NULL, NULL, "transactions", FIELD_NUMBER, plan->transactions},
+		{NULL, NULL, "atomic", FIELD_BOOL, plan->transactions <= 1},
+		{NULL, NULL, plan->is_stale_known ? "stale_keys" : NULL, FIELD_NUMBER, plan->stale_keys},
+		{NULL, NULL, plan->is_undelete ? "complete" : NULL, FIELD_BOOL, !plan->lacks_deletes},
+		{NULL, NULL, plan->saved_path != NULL ? "saved_source" : NULL, FIELD_TEXT,
+		 .text = plan->saved_path}};
+
+	putchar(',');
+	print_json_fields(fields, lengthof(fields));
 }
 
 void
@@ -192,14 +228,14 @@ print_plan(Plan *plan, bool will_apply)
 	fputs(is_json() ? "]" : "Total", stdout);
 	print_totals(plan->totals);
 	if (is_json())
-		printf(",\"transactions\":%" PRIu64 ",\"atomic\":%s", plan->transactions,
-			   yes_no(plan->transactions <= 1));
+		print_json_summary(plan);
 	else
 		print_advice(plan, will_apply);
 	begin_list(will_apply ? ",\"result\":{\"failed\":[" : "}\n", "");
 	/* Write nothing if the record of it is lost. */
 	if (fflush(stdout) != 0 || ferror(stdout))
 		leave(EXIT_IO);
+	print_warnings();
 }
 
 void

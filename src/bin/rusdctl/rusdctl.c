@@ -105,11 +105,13 @@ const Command commands[] = {
 
 	{"snapshot", "", "Save, inspect and restore backups", .group = snapshot_group,
 	 .heading = "Backup and migration"},
-	{"recover", "KEY ... | --all | --undo=FILE",
+	{"recover", "KEY ... | --match=PATTERN | --all | --undo=FILE | --resume=FILE",
 	 "Recover deleted or changed keys into a running cluster", run_recover, recover_flags,
-	 "Reads the keys from the cluster's history (--to-revision alone), a snapshot or an archive.\n"
+	 "Reads the cluster's history, a snapshot or an archive: the last values of deleted keys\n"
+	 "(--deleted-since), or the state at one point (--to-time, --to-revision).\n"
 	 "Prints a plan, and writes only with --apply.  By default it only creates missing keys.\n"
-	 "Skips keys with a lease, and never overwrites a write that was made after planning."},
+	 "Skips keys with a lease, and never overwrites a write that was made after planning.\n"
+	 "Keeps the source values in $TMPDIR until it has succeeded, and a rerun continues from them."},
 	{"import", "--from-data-dir=DIR", "Create a data directory from a stopped etcd member",
 	 run_import, import_flags,
 	 "Creates a new cluster with etcd's revisions, history, leases, users and alarms.\n"

@@ -233,12 +233,6 @@ report_downloaded(const Archive *source)
 					 *source->history != '\0' ? "/" : "", source->backup.name);
 }
 
-uint64_t
-archive_time(const char *text)
-{
-	return time_option("to-time", text).last_ms;
-}
-
 /* ---- changes ---- */
 
 static const char *directory;

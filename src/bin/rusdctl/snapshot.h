@@ -16,8 +16,6 @@
  */
 extern RestoreSource archive_source(const char *backup, const char *local, RestoreTarget target,
 									bool lists_changes);
-/* Returns a date and time in milliseconds since 1970.  Ends the program if the text is wrong. */
-extern uint64_t archive_time(const char *text);
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
  * temporary export, in `scratch` or its nearest existing parent.

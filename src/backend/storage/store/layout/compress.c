@@ -26,6 +26,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "layout_int.h"
+#include "storage/store/estimate.h"
 
 /* Raw content.  It is part of the format, and never changes. */
 static const uint8_t dictionary[] = {
@@ -224,6 +225,15 @@ value_compress(Compressor **state, Bytes value, Bytes *stored)
 		memset(compressor->output + length, 0, least - length);
 	*stored = (Bytes){compressor->output, Max(length, least)};
 	return true;
+}
+
+size_t
+store_compressed_length(Bytes value)
+{
+	static Compressor *compressor;
+	Bytes stored;
+
+	return value_compress(&compressor, value, &stored) ? stored.length : value.length;
 }
 
 /* ==== reading ==== */

@@ -1,0 +1,461 @@
+/*
+ * recoversaved.c
+ *	  Keeps the source of rusdctl recover on disk until the recovery has succeeded [ctl-15].
+ *
+ * The files are in $TMPDIR, which every run needs anyway, so that the working directory does not
+ * matter.  A name has a hash of what the user asked for, by which a rerun finds it, and a random
+ * suffix, so that no run replaces the file of another.  Runs that write hold a shared lock on it.
+ *
+ * src/bin/rusdctl/recoversaved.c
+ */
+#include "rusd_fe.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/port/clock.h"
+#include "base/port/filelock.h"
+#include "base/port/scratch.h"
+#include "base/utils/glob.h"
+#include "base/utils/instant.h"
+#include "recover.h"
+#include "remotearchive.h"
+
+#define SAVED_MAGIC "rusd-source-1"
+#define NAME_PREFIX "rusd-recover-"
+#define PART_PREFIX "rusd-recover.part."
+#define RANDOM_SUFFIX "XXXXXX"
+/*
+ * After this time, "20m" or "09:12" may as well refer to a new incident as to the unfinished one.  It
+ * must be well below a day, after which a time of day repeats.
+ */
+#define RERUN_SECONDS_MAX (6 * 3600)
+
+/* Stored in the file. */
+#define SAVED_UNDELETE 1
+#define SAVED_OVERWRITES 2
+#define SAVED_DELETES_NEW 4
+#define SAVED_LACKS_DELETES 8
+
+static const Bytes saved_magic = {(const uint8_t *) SAVED_MAGIC, sizeof(SAVED_MAGIC) - 1};
+
+typedef struct Saved
+{
+	KeyFile file; /* without a stream: there is none */
+	Plan plan;    /* only the selection, source and target, and the options of all runs so far */
+	uint64_t wall_ms;
+} Saved;
+
+static Saved saved;
+static char unfinished_path[PATH_MAX];
+static char kept_path[PATH_MAX];
+
+static void
+at_program_exit(void)
+{
+	if (*unfinished_path != '\0')
+		(void) unlink(unfinished_path);
+	if (*kept_path != '\0' && access(kept_path, F_OK) == 0)
+		(void) fprintf(stderr,
+					   "The source values are saved, and survive a compaction.  The same command "
+					   "continues from them, as does --resume=%s\n",
+					   printable(kept_path));
+}
+
+static void
+remember_path(char destination[PATH_MAX], const char *path)
+{
+	static bool is_registered;
+
+	if (!is_registered)
+		is_registered = atexit(at_program_exit) == 0;
+	(void) snprintf(destination, PATH_MAX, "%s", path);
+}
+
+/* ---- the name ---- */
+
+static void
+hash_bytes(Digest *digest, const void *data, size_t length)
+{
+	digest_add(digest, &length, sizeof(length));
+	if (length > 0)
+		digest_add(digest, data, length);
+}
+
+static void
+hash_text(Digest *digest, const char *text)
+{
+	hash_bytes(digest, text, text != NULL ? strlen(text) : 0);
+}
+
+/* A snapshot that was replaced under the same name is another source. */
+static void
+hash_path(Digest *digest, const char *path)
+{
+	char resolved[PATH_MAX];
+	struct stat about;
+
+	hash_text(digest, path != NULL && realpath(path, resolved) != NULL ? resolved : path);
+	if (path != NULL && stat(path, &about) == 0 && S_ISREG(about.st_mode))
+		hash_text(digest, ctl_printf("%jd %jd.%ld", (intmax_t) about.st_size,
+									 (intmax_t) about.st_mtim.tv_sec, about.st_mtim.tv_nsec));
+}
+
+/* The time counts as typed, because a relative one has moved by the time of the rerun. */
+static const char *
+name_prefix(const Origin *origin, const Plan *plan)
+{
+	Digest *digest = digest_begin();
+	uint8_t hash[BOLT_DIGEST_BYTES];
+	uint64_t start;
+
+	if (digest == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	hash_text(digest, ctl_printf("%d %" PRId64, plan->is_undelete, origin->revision));
+	hash_text(digest, origin->time);
+	hash_path(digest, origin->snapshot);
+	hash_path(digest, origin->archive);
+	hash_text(digest, remote_archive);
+	hash_text(digest, plan->pattern);
+	for (size_t i = 0; i < plan->range_count; i++)
+	{
+		hash_bytes(digest, plan->ranges[i].key.data, plan->ranges[i].key.length);
+		hash_bytes(digest, plan->ranges[i].range_end.data, plan->ranges[i].range_end.length);
+	}
+	digest_end(digest, hash);
+	memcpy(&start, hash, sizeof(start));
+	return ctl_printf(NAME_PREFIX "%" PRIx64 "-%016" PRIx64 ".", plan->cluster_id, start);
+}
+
+static bool
+begins_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- the header ---- */
+
+static void
+write_header(KeyFile *file, const Plan *plan, uint64_t wall_ms)
+{
+	const char *pattern = plan->pattern != NULL ? plan->pattern : "";
+	int flags = (plan->is_undelete ? SAVED_UNDELETE : 0) |
+				(plan->overwrites ? SAVED_OVERWRITES : 0) |
+				(plan->deletes_new ? SAVED_DELETES_NEW : 0) |
+				(plan->lacks_deletes ? SAVED_LACKS_DELETES : 0);
+
+	keyfile_write(file, &(KeyState){.key = saved_magic,
+									.value = {(const uint8_t *) pattern, strlen(pattern)},
+									.create_revision = flags,
+									.mod_revision = plan->source_revision,
+									.version = (int64_t) plan->range_count,
+									.lease = (int64_t) plan->source_cluster_id});
+	keyfile_write(file, &(KeyState){.key = saved_magic,
+									.create_revision = (int64_t) wall_ms,
+									.mod_revision = plan->revision,
+									.lease = (int64_t) plan->cluster_id});
+	keyfile_write_ranges(file, plan->ranges, plan->range_count);
+}
+
+static void
+end_header(KeyFile *file)
+{
+	off_t offset = ftello(file->stream);
+
+	if (offset < 0)
+		keyfile_fail(file, "read");
+	file->skipped = (uint64_t) offset;
+}
+
+/* Returns false if the file is of another kind or version. */
+static bool
+read_header(Saved *from)
+{
+	KeyState source = keyfile_expect(&from->file);
+	char *pattern = ctl_alloc(source.value.length + 1);
+	KeyState target;
+
+	if (source.value.length > 0)
+		memcpy(pattern, source.value.data, source.value.length);
+	if (compare_bytes(source.key, saved_magic) != 0 ||
+		(*pattern != '\0' && glob_check(pattern) != NULL))
+		return false;
+	target = keyfile_expect(&from->file);
+	from->wall_ms = (uint64_t) target.create_revision;
+	from->plan = (Plan){.range_count = (size_t) source.version,
+						.pattern = *pattern != '\0' ? pattern : NULL,
+						.is_undelete = (source.create_revision & SAVED_UNDELETE) != 0,
+						.overwrites = (source.create_revision & SAVED_OVERWRITES) != 0,
+						.deletes_new = (source.create_revision & SAVED_DELETES_NEW) != 0,
+						.lacks_deletes = (source.create_revision & SAVED_LACKS_DELETES) != 0,
+						.cluster_id = (uint64_t) target.lease,
+						.revision = target.mod_revision,
+						.source_cluster_id = (uint64_t) source.lease,
+						.source_revision = source.mod_revision};
+	from->plan.ranges = keyfile_read_ranges(&from->file, from->plan.range_count);
+	end_header(&from->file);
+	return true;
+}
+
+/* ---- continuing ---- */
+
+/* Where locks do not work, runs proceed without them. */
+static bool
+is_locked_by_another(int descriptor, bool is_exclusive)
+{
+	return file_lock_open(descriptor, is_exclusive, 0) == FILE_LOCK_BUSY;
+}
+
+static KeyFile *
+continue_from(const Saved *from, Plan *plan, bool will_apply)
+{
+	saved = *from;
+	plan->ranges = saved.plan.ranges;
+	plan->range_count = saved.plan.range_count;
+	plan->pattern = saved.plan.pattern;
+	plan->is_undelete = saved.plan.is_undelete;
+	plan->lacks_deletes = saved.plan.lacks_deletes;
+	plan->source_cluster_id = saved.plan.source_cluster_id;
+	plan->source_revision = saved.plan.source_revision;
+	plan->saved_path = saved.file.name;
+	if (plan->lacks_deletes)
+		defer_warning("the saved source does not cover the whole period, so deleted keys may be "
+					  "missing");
+	if (will_apply)
+		remember_path(kept_path, saved.file.name);
+	return &saved.file;
+}
+
+KeyFile *
+saved_open(const char *path, Plan *plan, bool will_apply)
+{
+	/* O_NONBLOCK, because opening a FIFO would hang. */
+	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	Saved named;
+
+	if (descriptor >= 0 && will_apply)
+		(void) is_locked_by_another(descriptor, false);
+	if (!keyfile_open_sealed(&named.file, path, descriptor) || !read_header(&named))
+		ctl_fail(EXIT_ERROR, "%s is corrupt, incomplete or not a saved source", printable(path));
+	return continue_from(&named, plan, will_apply);
+}
+
+/* Anyone can create files in /var/tmp, so only the user's own count.  Returns -1 for the others. */
+static int
+open_own(const char *path, struct stat *about)
+{
+	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+
+	if (descriptor < 0 ||
+		(fstat(descriptor, about) == 0 && S_ISREG(about->st_mode) && about->st_uid == geteuid()))
+		return descriptor;
+	close(descriptor);
+	return -1;
+}
+
+/* A cluster that is rebuilt with the same flags has the same ID. */
+static bool
+is_other_history(Saved *candidate, const Origin *origin, const Plan *plan)
+{
+	KeyState first, then;
+	bool differs;
+
+	if (plan->revision < candidate->plan.revision)
+		return true;
+	if (!origin_is_cluster(origin) || !keyfile_read(&candidate->file, &first))
+		return false;
+	differs = cluster_read(first.key, first.mod_revision, &then, &(const char *){NULL}) &&
+			  !same_content(&first, &then);
+	keyfile_rewind(&candidate->file);
+	return differs;
+}
+
+/* Would the options select something else by now? */
+static bool
+has_moved(const Saved *candidate, const Origin *origin, const Plan *plan)
+{
+	return origin->wall_ms != candidate->wall_ms ||
+		   (origin_has_archive(origin) && !plan->is_undelete && origin->revision == 0 &&
+			origin->time == NULL);
+}
+
+/* Takes over the descriptor.  Returns NULL, with a warning, if the file cannot be used. */
+static KeyFile *
+try_candidate(const char *path, int descriptor, time_t saved_at, const Origin *origin, Plan *plan,
+			  bool will_apply)
+{
+	int64_t age = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S) - saved_at;
+	char when[INSTANT_TEXT_SIZE], meant[INSTANT_TEXT_SIZE];
+	const char *fault = NULL;
+	Saved candidate;
+
+	if (will_apply)
+		(void) is_locked_by_another(descriptor, false);
+	if (!keyfile_open_sealed(&candidate.file, path, descriptor) || !read_header(&candidate))
+		fault = "it is corrupt";
+	else if (is_other_history(&candidate, origin, plan))
+		fault = "the cluster was restored or replaced since then";
+	if (fault != NULL)
+	{
+		ctl_complain("Warning: not continuing from the saved source %s: %s", printable(path),
+					 fault);
+		keyfile_close(&candidate.file);
+		return NULL;
+	}
+	(void) instant_format(when, (uint64_t) saved_at * 1000);
+	if (age > RERUN_SECONDS_MAX && has_moved(&candidate, origin, plan))
+		ctl_fail(EXIT_ERROR,
+				 "the same command was left unfinished at %s, but means another point by now: "
+				 "finish it with --resume=%s, or remove that file to start again",
+				 when, printable(path));
+	ctl_complain("Continuing from the source that was saved at %s in %s", when, printable(path));
+	if (candidate.wall_ms != origin->wall_ms)
+		ctl_complain("Its time %s applies instead.  To start again, remove the file.",
+					 instant_format(meant, candidate.wall_ms));
+	return continue_from(&candidate, plan, will_apply);
+}
+
+static int
+is_saved_name(const struct dirent *entry)
+{
+	return begins_with(entry->d_name, NAME_PREFIX) || begins_with(entry->d_name, PART_PREFIX);
+}
+
+static List
+list_names(void)
+{
+	DIR *directory = opendir(scratch_directory());
+	const struct dirent *entry;
+	List names = {0};
+
+	/* If the directory is unusable, the first temporary file reports it. */
+	if (directory == NULL)
+		return names;
+	while ((entry = readdir(directory)) != NULL)
+		if (is_saved_name(entry))
+			append(&names, ctl_printf("%s", entry->d_name));
+	closedir(directory);
+	return names;
+}
+
+KeyFile *
+saved_find(const Origin *origin, Plan *plan, bool will_apply)
+{
+	const char *prefix = name_prefix(origin, plan);
+	List names = list_names();
+	KeyFile *found = NULL;
+
+	for (size_t i = 0; i < names.count; i++)
+	{
+		const char *name = names.items[i];
+		const char *path = ctl_printf("%s/%s", scratch_directory(), name);
+		struct stat about;
+		int descriptor = open_own(path, &about);
+
+		if (descriptor < 0)
+			continue;
+		if (found == NULL && begins_with(name, prefix))
+		{
+			found = try_candidate(path, descriptor, about.st_mtime, origin, plan, will_apply);
+			continue;
+		}
+		if (begins_with(name, NAME_PREFIX))
+			ctl_complain("Warning: another recovery is unfinished: continue it with --resume=%s, "
+						 "or remove that file",
+						 printable(path));
+		/* A run was killed while saving, and so before any write.  An empty one may not be locked yet. */
+		else if (about.st_size > 0 && file_lock_open(descriptor, true, 0) == FILE_LOCK_FREE)
+			(void) unlink(path);
+		close(descriptor);
+	}
+	return found;
+}
+
+/* ---- saving and removing ---- */
+
+static void
+close_saved(bool is_obsolete)
+{
+	if (saved.file.stream == NULL)
+		return;
+	/* Of several runs on one file, the last one removes it. */
+	if (is_obsolete && !is_locked_by_another(fileno(saved.file.stream), true) &&
+		unlink(saved.file.name) != 0 && errno != ENOENT)
+		ctl_complain("Warning: could not remove %s: %s", printable(saved.file.name),
+					 strerror(errno));
+	keyfile_close(&saved.file);
+	saved.file.stream = NULL;
+}
+
+bool
+saved_lacks_options(const Plan *plan)
+{
+	return (plan->overwrites && !saved.plan.overwrites) ||
+		   (plan->deletes_new && !saved.plan.deletes_new);
+}
+
+KeyFile *
+saved_write(const Origin *origin, Plan *plan, KeyFile *keys)
+{
+	bool replaces = saved.file.stream != NULL;
+	char *part = ctl_printf("%s/" PART_PREFIX RANDOM_SUFFIX, scratch_directory());
+	const char *prefix = name_prefix(origin, plan);
+	int descriptor = mkostemp(part, O_CLOEXEC);
+	Saved fresh = {.file = keyfile_begin_sealed(part, descriptor),
+				   .plan = *plan,
+				   .wall_ms = replaces ? saved.wall_ms : origin->wall_ms};
+	KeyState state;
+
+	remember_path(unfinished_path, part);
+	(void) is_locked_by_another(descriptor, false);
+	fresh.plan.overwrites |= saved.plan.overwrites;
+	fresh.plan.deletes_new |= saved.plan.deletes_new;
+	write_header(&fresh.file, &fresh.plan, fresh.wall_ms);
+	end_header(&fresh.file);
+	while (keyfile_read(keys, &state))
+		keyfile_write(&fresh.file, &state);
+	keyfile_seal(&fresh.file);
+	keyfile_sync(&fresh.file);
+	plan->saved_path = ctl_printf("%s/%s%s", scratch_directory(), prefix,
+								  part + strlen(part) - strlen(RANDOM_SUFFIX));
+	if (rename(part, plan->saved_path) != 0)
+		keyfile_fail(&fresh.file, "rename");
+	*unfinished_path = '\0';
+	fresh.file.name = plan->saved_path;
+	keyfile_sync(&fresh.file);
+	remember_path(kept_path, plan->saved_path);
+
+	if (keys != &saved.file)
+		keyfile_close(keys);
+	close_saved(true);
+	saved = fresh;
+	keyfile_rewind(&saved.file);
+	return &saved.file;
+}
+
+/* Returns why the recovery that saved the file is not finished by this plan, or NULL. */
+static const char *
+why_still_needed(const Plan *plan)
+{
+	if (plan->cluster_id != saved.plan.cluster_id)
+		return ctl_printf("it was saved for cluster %s", hex_id(saved.plan.cluster_id));
+	if (saved.plan.overwrites && plan->totals[ACTION_KEEP_CHANGED] > 0)
+		return "an earlier run had --overwrite";
+	if (saved.plan.deletes_new && plan->totals[ACTION_KEEP_NEW] > 0)
+		return "an earlier run had --delete-new";
+	return NULL;
+}
+
+void
+saved_finish(const Plan *plan, bool was_applied)
+{
+	const char *why = was_applied && saved.file.stream != NULL ? why_still_needed(plan) : NULL;
+
+	*kept_path = '\0';
+	if (why != NULL)
+		ctl_complain("Warning: keeping %s, because %s: finish that recovery, or remove the file",
+					 printable(saved.file.name), why);
+	close_saved(was_applied && why == NULL);
+}

@@ -1,4 +1,4 @@
-"""rusdctl recover against a model, with concurrent writers, lost responses and SIGKILL [ctl-12].
+"""rusdctl recover against a model, with concurrent writers, lost responses, SIGKILL, compaction and the quota [ctl-12] [ctl-15].
 
 A run's plan must equal the model's at the revision that it names.  Then the server's history is read
 revision by revision: whatever the writers did not do must be a planned write to an unchanged key.
@@ -10,14 +10,16 @@ from __future__ import annotations
 
 import collections
 import concurrent.futures
+import fnmatch
 import json
 import random
 import threading
 
 import pytest
 
+import txns
 from interceptor import Injected, Interceptor
-from keyrecovery import Store, actions, failures
+from keyrecovery import Store, actions, failures, saved_sources
 from node import Node, wait_until
 from running import Running
 
@@ -26,6 +28,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.busy]
 ROUNDS = 12
 KEYS = [prefix + suffix for prefix in (b"a/", b"a/b/", b"ab/", b"c/") for suffix in (b"", b"\0", b"\xff", *(b"%d" % i for i in range(9)))]
 PREFIXES = ["a", "a/", "a/b/", "ab/", "c/"]
+PATTERNS = ["a*/?", "*/b/*", "[ac]/[!1-4]*"]
+QUOTA = 4 << 20
 WRITES = ("create", "overwrite", "delete")
 
 
@@ -50,9 +54,21 @@ class Trial:
         self.store, self.chooser, self.directory = store, random.Random(seed), directory
         self.foreign = set()                    # the writers' revisions
         self.seen = collections.Counter()
+        self.compacted = 1
 
     def state(self, revision=0):
         return {kv.key: kv for kv in self.store.client.range(b"\0", b"\0", revision=revision).kvs}
+
+    def last_deleted(self, after, until):
+        found, previous = {}, self.state(after)
+        for revision in range(after + 1, until + 1):
+            state = self.state(revision)
+            found.update((key, kv) for key, kv in previous.items() if key not in state)
+            previous = state
+        return found
+
+    def compact(self):
+        self.compacted = self.store.compact()
 
     def scribble(self, chooser):
         key, value, kind = chooser.choice(KEYS), chooser.choice([b"", b"x", b"y", chooser.randbytes(200)]), chooser.random()
@@ -82,7 +98,7 @@ class Trial:
                 raise Injected(faults.choice(["UNAVAILABLE", "DEADLINE_EXCEEDED"]))
             return response
 
-        with (concurrent.futures.ThreadPoolExecutor(1) as pool, Interceptor(self.store.client, Txn=disturb) as proxy,
+        with (concurrent.futures.ThreadPoolExecutor(1) as pool, Interceptor(self.store.client, forwards_all=True, Txn=disturb) as proxy,
               Running(self.store.ctl, [proxy.endpoint], "recover", "-w", "json", *words) as command):
             started.append(command.process)
             writer = pool.submit(write)
@@ -151,6 +167,44 @@ class Trial:
             self.check_run(*self.run_disturbed(["--undo=%s" % undo, "--apply", "--max-txn-ops=3"], chooser.choice([None, 2])), original,
                            lambda now: {key: undo_action(key, now.get(key)) for key in written})
 
+    def play_compacted_round(self, option):
+        """Compacts after each failed run, and repeats the command until it succeeds."""
+        chooser, store = self.chooser, self.store
+        pattern = chooser.choice(PATTERNS)
+        self.compact()
+        for _ in range(20):
+            self.scribble(chooser)
+        store.fill({key: chooser.randbytes(8) for key in KEYS if fnmatch.fnmatchcase(key, pattern.encode())})
+        start, source = store.revision(), self.state()
+        for _ in range(20):
+            self.scribble(chooser)
+        store.delete(b"a", b"d")
+        for _ in range(10):
+            self.scribble(chooser)
+        is_undelete = option != "--to-revision"
+        if is_undelete:
+            source = {}
+        words = ["--match", pattern, option, "1h" if option == "--deleted-since" else str(start), "--apply", "--max-txn-ops=2"]
+        read_to = self.compacted if option == "--deleted-since" else start
+
+        def model(now):
+            keys = source if is_undelete else {*source, *now}
+            return {key: expected_action(source.get(key), now.get(key), []) for key in keys if fnmatch.fnmatchcase(key, pattern.encode())}
+
+        for kill_at in (1, chooser.randint(1, 6), None):
+            plan, status = self.run_disturbed(words, kill_at) if kill_at else (store.recover(*words), 0)
+            if is_undelete:
+                source.update(self.last_deleted(max(read_to, self.compacted), plan["source"]["revision"]))
+                read_to = plan["source"]["revision"]
+            self.check_run(plan, status, source, model)
+            assert len(saved_sources()) == (status != 0)
+            if status == 0:
+                return
+            self.compact()
+            self.seen["compacted " + option] += 1
+            for _ in range(5):
+                self.scribble(chooser)
+
 
 @pytest.mark.parametrize("fixture", ["program", "etcd"], ids=["rusd", "etcd"])
 def test_model(request, ctl, seed, tmp_path, fixture):
@@ -160,3 +214,43 @@ def test_model(request, ctl, seed, tmp_path, fixture):
             trial.play_round(number)
     print(dict(trial.seen))
     assert all(trial.seen[name] for name in (*WRITES, "killed", "conflict"))
+
+
+@pytest.mark.parametrize("fixture", ["program", "etcd"], ids=["rusd", "etcd"])
+def test_model_with_compaction(request, ctl, seed, tmp_path, fixture):
+    options = ["--to-revision", "--deleted-after-revision"] + ["--deleted-since"] * (fixture == "program")
+    with Node(request.getfixturevalue(fixture)) as node:
+        trial = Trial(Store(ctl, node), seed, tmp_path)
+        for option in options * 2:
+            trial.play_compacted_round(option)
+    print(dict(trial.seen))
+    assert trial.seen["create"] and all(trial.seen["compacted " + option] for option in options)
+
+
+def test_model_with_quota(ctl, program, seed):
+    """A run writes everything or nothing, and is refused if and only if the keys would not fit."""
+    chooser = random.Random(seed)
+    # In between, the keys fit or not within the error of the estimate.
+    for share in (chooser.uniform(0.1, 0.28), chooser.uniform(0.62, 0.78)):
+        with Node(program, ["--quota-backend-bytes=%d" % QUOTA]) as node:
+            store, pairs = Store(ctl, node), {}
+
+            def status(client=store.client):
+                return client.call("Maintenance/Status", client.message("StatusRequest"))
+
+            empty = status().dbSizeInUse
+            while (used := status().dbSizeInUse) < share * QUOTA:
+                batch = {b"jobs/%d" % (len(pairs) + i): chooser.randbytes(chooser.randrange(3000)) + bytes(chooser.choice([0, 4000])) for i in range(30)}
+                store.client.call("KV/Txn", txns.transaction(store.client, [txns.put(store.client, *pair) for pair in batch.items()]))
+                pairs.update(batch)
+            store.delete(b"jobs/", b"jobs0")
+            words, revision = ["jobs/", "--prefix", "--deleted-since=1h", "--apply"], store.revision()
+            predicted = status().dbSizeInUse + used - empty
+            done = store.run("recover", *words, status=None)
+            print(share, predicted / QUOTA, done.returncode)
+            assert done.returncode == (predicted > QUOTA)
+            if done.returncode != 0:
+                assert "nothing was written" in done.stderr and store.revision() == revision
+                store.compact()
+                store.recover(*words)
+            assert store.selected() == pairs and not saved_sources() and status().dbSizeInUse < QUOTA

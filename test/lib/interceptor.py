@@ -5,7 +5,8 @@ test/lib/interceptor.py
 from __future__ import annotations
 
 import concurrent.futures
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import grpc
@@ -29,15 +30,43 @@ class Injected(grpc.RpcError):
         return "injected failure"
 
 
+class Passthrough(grpc.GenericRpcHandler):
+    """Forwards any call, unary or streaming, without decoding it."""
+
+    def __init__(self, upstream: Client) -> None:
+        self.upstream = upstream
+
+    def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
+        def serve(requests: Iterator[bytes], context: grpc.ServicerContext) -> Iterator[bytes]:
+            call = self.upstream.channel.stream_stream(details.method)(until_cancelled(requests))
+            if not context.add_callback(call.cancel):
+                call.cancel()
+            try:
+                yield from call
+            except grpc.RpcError as error:
+                context.abort(error.code(), error.details())
+        return grpc.stream_stream_rpc_method_handler(serve)
+
+
+def until_cancelled(requests: Iterator[bytes]) -> Iterator[bytes]:
+    try:
+        yield from requests
+    except grpc.RpcError:
+        return
+
+
 class Interceptor:
-    def __init__(self, upstream: Client, **hooks: Hook) -> None:
+    """Other methods are unimplemented, unless forwards_all is set.  Hooks run one at a time."""
+
+    def __init__(self, upstream: Client, forwards_all: bool = False, **hooks: Hook) -> None:
         self.upstream, self.hooks = upstream, hooks
         self.calls: list[str] = []
         self.errors: list[Exception] = []
         self.endpoint = "127.0.0.1:%d" % free_ports(1)[0]
-        self.pool = concurrent.futures.ThreadPoolExecutor(1)
+        self.pool = concurrent.futures.ThreadPoolExecutor(8 if forwards_all else 1)
+        self.lock = threading.Lock()
         handlers = grpc.method_handlers_generic_handler("etcdserverpb.KV", {name: self.handler(name) for name in ("Range", "Txn")})
-        self.server = grpc.server(self.pool, [handlers])
+        self.server = grpc.server(self.pool, [handlers, Passthrough(upstream)] if forwards_all else [handlers])
         self.server.add_insecure_port(self.endpoint)
 
     def __enter__(self) -> Interceptor:
@@ -54,9 +83,10 @@ class Interceptor:
         def serve(request: Any, context: grpc.ServicerContext) -> Any:
             def forward() -> Any:
                 return self.upstream.call("KV/" + name, request)
-            self.calls.append(name)
             try:
-                return self.hooks[name](self.calls.count(name), forward) if name in self.hooks else forward()
+                with self.lock:
+                    self.calls.append(name)
+                    return self.hooks[name](self.calls.count(name), forward) if name in self.hooks else forward()
             except grpc.RpcError as error:
                 return context.abort(error.code(), error.details())
             except Exception as error:

@@ -97,14 +97,28 @@ def test_three_members(program: str, directory: str) -> None:
 
 
 def follow_recovery_page(plane: ControlPlane, top: Path) -> None:
-    """Runs the "bash" blocks of doc/recover.md.  Like a kubelet, it runs the controller manager while its manifest exists."""
+    """Runs the "bash" blocks of doc/recover.md.  Like a kubelet, it runs the controller manager while its manifest exists.
+
+    Like the reader, it takes the revision from the output of rusdctl history, and repeats that command until the archive has the delete.
+    """
     page = Path(TOP, "doc/recover.md").read_text().replace("/var/backups", str(top)).replace("/etc/kubernetes", str(top))
     manifest = Path(re.search(r"^mv (\S+)", page, re.M)[1])
     manifest.parent.mkdir()
     manifest.touch()
-    (top / "variables").touch()
-    for block in re.findall(r"^```bash\n(.*?)^```$", page, re.M | re.S):
-        subprocess.run(["bash", "-ec", "set -a; . ./variables\n%s\nexport -p >variables" % block], cwd=top, check=True, timeout=3 * PATIENCE)
+    blocks, output = re.findall(r"^```bash\n(.*?)^```$", page, re.M | re.S), ""
+    assert not re.search(r"\||\$\(|\b(awk|sed|grep)\b", "".join(blocks))
+
+    def run(block: str) -> str:
+        return subprocess.run(["bash", "-ec", block], cwd=top, check=True, timeout=3 * PATIENCE, stdout=subprocess.PIPE, text=True).stdout
+
+    for block in blocks:
+        if "rusdctl history" in block:
+            output = wait_until(lambda block=block: re.search(r"^\S+ +\d+ +DELETE ", text := run(block), re.M) and text, "the archive has the delete", every=0.5)
+        elif "--to-revision" in block:
+            marked = int(re.search(r"^\S+ +(\d+) +PUT .*Terminating", output, re.M)[1])
+            print(run(re.sub(r"--to-revision \d+", "--to-revision %d" % (marked - 1), block)))
+        else:
+            run(block)
         if not manifest.exists():
             plane.controllers.kill()
             plane.controllers.wait()

@@ -49,7 +49,8 @@ CONFIGURATIONS = [
     (1, "missing from", AUTO + "--initial-cluster=default=http://127.0.0.1:{spare}"),
     (1, "--members-file", AUTO + "--members-file={top}/missing"),
     (1, "missing", DISCOVERY + "--discovery-cacert={top}/missing"),
-    (1, "February 2026 has 28 days", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=2026-02-30T00:00:00Z"),
+    (1, "February 2026 has 28 days", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=2026-02-30T00:00:00.5Z"),
+    (1, "out of range", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=1969-02-20T00:00:00Z"),
     (1, "is relative", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=20m"),
 ]
 
@@ -116,6 +117,12 @@ def test_safe_next_to_a_running_member(program, directory):
         node.stop()
         node.flags.append("--initial-cluster=other=http://127.0.0.1:%d" % node.peer)
         node.start()
+
+
+@pytest.mark.parametrize("moment", ["2026-02-30T00:00:00Z", "2026-10-25 02:30:00", "2026-03-29T02:30:00", "2026-12-21T13:03:61Z", "2026-12-21T13:03:20+25:99"])
+def test_times_of_earlier_versions_only_warn(program, moment):
+    checked = check_config([program, AUTO.strip(), "--restore-from-archive", "--restore-source=a:b", "--restore-to-time=" + moment], TZ="CET-1CEST,M3.5.0,M10.5.0/3")
+    assert settings(checked)["restore-to-time"][1].endswith("a restore would fail") and "correct or remove" in checked.stderr
 
 
 def settings(checked):

@@ -321,7 +321,7 @@ def test_daily_rehearsal(timeout: str, compares: bool, flags: list[str]) -> None
 @pytest.mark.parametrize("moment, is_valid", [
     ("2026-12-21T13:03:20.123456Z", True), ("2026-12-21T13:03:20+0000", True), ("2026-12-21 14:03:20.5+01", True), ("Mon 2026-12-21 14:03:20 CET", True),
     ("2026-12-21 21:03:20 +0800 CST m=+0.1", True), ("Mon, 21 Dec 2026 13:03:20 GMT", True), ("Mon Dec 21 08:03:20 EST 2026", True), ("@1797858200", True),
-    ("2026-02-30T13:03:20Z", False), ("Tue 2026-12-21 14:03:20 CET", False), ("2026-12-21 14:03:20 IST", False), ("1969-12-21T13:03:20Z", False),
+    ("2026-02-30T13:03:20Z", False), ("Tue 2026-12-21 14:03:20 CET", False), ("2026-12-21 14:03:20 IST", False), ("1969-12-21 13:03:20 UTC", False),
     ("13:03:20Z", False), ("20m", False)])
 def test_times_agree_with_the_server(program: str, moment: str, is_valid: bool) -> None:
     done = run(*template("--set", ARCHIVE + DEFAULT, "--set-string", "restore.toTime=" + moment.replace(",", "\\,")))
@@ -329,7 +329,13 @@ def test_times_agree_with_the_server(program: str, moment: str, is_valid: bool) 
     given = [word for pod in pods(parse(done.stdout)) for one in containers(pod) for word in one["command"] + one.get("args", [])]
     check(flag in given if is_valid else "with a zone" in done.stderr, done.stderr)
     checked = run("env", "TZ=UTC0", program, "--check-config", "--initial-cluster-state=auto", "--restore-from-archive", "--restore-source=a:b", flag)
-    check("; up to 2026-12-21T13:03:20." in checked.stdout if is_valid else checked.returncode == 1, checked.stderr)
+    check("; up to 2026-12-21T13:03:20." in checked.stdout if is_valid else checked.returncode == 1 or "a restore would fail" in checked.stdout, checked.stderr)
+
+
+@pytest.mark.parametrize("moment", ["2026-12-21T13:03:20+24:00", "1969-12-21T13:03:20Z"])
+def test_times_of_earlier_charts_still_render(moment: str) -> None:
+    done = run(*template("--set", ARCHIVE + DEFAULT, "--set-string", "restore.toTime=" + moment))
+    check("--restore-to-time=" + moment in done.stdout, done.stderr)
 
 
 def test_zone_names_are_those_of_the_server() -> None:

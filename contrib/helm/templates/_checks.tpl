@@ -266,6 +266,7 @@ server refuse the same changes.
 {{/*
 Not empty for a complete timestamp with a zone. rusd's parser (instant.c) gives it its meaning. This
 only refuses early what would keep the pods from starting, or depend on their clock or time zone.
+Whatever Go reads as RFC 3339 passes, because a release that has it must remain upgradable.
 */}}
 {{- define "rusd.isTime" -}}
 {{- $names := "Z|UTC|GMT|WET|WEST|CET|CEST|EET|EEST|MSK|WAT|CAT|SAST|EAT|PKT|WIB|HKT|JST|KST|AWST|ACST|ACDT|AEST|AEDT|NZST|NZDT|EST|EDT|MST|MDT|PDT|AKST|AKDT|HST" -}}
@@ -274,6 +275,8 @@ only refuses early what would keep the pods from starting, or depend on their cl
 {{- $text := trim . -}}
 {{- $rest := regexReplaceAll $zone $text "${1}${2}" -}}
 {{- if regexMatch `^(@?[1-9]\d{9}(\.\d+)?|[1-9]\d{9}(\d{3}){1,3})$` $text -}}
+true
+{{- else if not (toDate "2006-01-02T15:04:05Z07:00" .).IsZero -}}
 true
 {{- else if ne $rest $text -}}
 {{- range list "2006-01-02T15:04:05" "2006-01-02 15:04:05" "2006-01-02T15:04" "2006-01-02 15:04" "20060102T150405" "2006/01/02 15:04:05" "02.01.2006 15:04:05" "Mon 2006-01-02 15:04:05" "Mon, 2 Jan 2006 15:04:05" "Mon Jan _2 15:04:05 2006" -}}

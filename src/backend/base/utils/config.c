@@ -715,6 +715,21 @@ config_parse(int argc, char **argv)
 
 /* ---- what is logged once the log is open ---- */
 
+static void
+announce_target_time(void)
+{
+	char text[INSTANT_TEXT_SIZE];
+	Instant instant;
+
+	if (instant_parse(config.restore_to_time, INSTANT_ABSOLUTE, &instant, text))
+		log_info("a restore from the archive would stop at --restore-to-time",
+				 LOG_TEXT("given", config.restore_to_time),
+				 LOG_TEXT("up-to", instant_format(text, instant.last_ms)));
+	else
+		log_warn("a restore from the archive would fail: correct or remove --restore-to-time",
+				 LOG_TEXT("given", config.restore_to_time), LOG_TEXT("error", text));
+}
+
 void
 config_announce(void)
 {
@@ -768,10 +783,7 @@ config_announce(void)
 			log_warn("flag is no longer supported - ignoring", LOG_TEXT("flag", ignored_flags[i]));
 	}
 	if (*config.restore_to_time != '\0')
-		log_info(
-			"a restore from the archive would stop at --restore-to-time",
-			LOG_TEXT("given", config.restore_to_time),
-			LOG_TEXT("up-to", instant_format(name, instant_of_parameter(config.restore_to_time))));
+		announce_target_time();
 	protection_announce();
 	config_warn(&config);
 }

@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <stdarg.h>
+#include <time.h>
 
 #include "base/utils/configcheck.h"
 #include "base/utils/instant.h"
@@ -441,6 +442,27 @@ check_restore_source(const Config *of, char error[CONFIG_ERROR_SIZE])
 	return check_remote("restore-source", of->restore_source, error);
 }
 
+/*
+ * Versions up to 0.17.2 accepted any time of this form, even February 30.  Members that ran with
+ * one must still start, so only a restore refuses it [restore-10].
+ */
+static bool
+was_valid_time(const char *text)
+{
+	struct tm parts = {0};
+	const char *rest = strptime(text, "%Y-%m-%d", &parts);
+	int hours = 0, minutes = 0, length = 0;
+
+	if (rest == NULL || (*rest != ' ' && *rest != 'T') ||
+		(rest = strptime(rest + 1, "%H:%M:%S", &parts)) == NULL)
+		return false;
+	if (*rest != '\0' && strcmp(rest, "Z") != 0 &&
+		((*rest != '+' && *rest != '-') ||
+		 sscanf(rest + 1, "%2d:%2d%n", &hours, &minutes, &length) != 2 || rest[1 + length] != '\0'))
+		return false;
+	return timegm(&parts) >= (time_t) (hours * 60 + minutes) * (*rest == '-' ? -60 : 60);
+}
+
 static bool
 check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
 {
@@ -460,7 +482,8 @@ check_restore(const Config *of, char error[CONFIG_ERROR_SIZE])
 					  "--restore-to-time and --restore-to-revision need --restore-from-archive");
 	if (has_time && of->restore_to_revision != 0)
 		return refuse(error, "--restore-to-time and --restore-to-revision are mutually exclusive");
-	if (has_time && !instant_parse(of->restore_to_time, INSTANT_ABSOLUTE, &instant, reason))
+	if (has_time && !instant_parse(of->restore_to_time, INSTANT_ABSOLUTE, &instant, reason) &&
+		!was_valid_time(of->restore_to_time))
 		return refuse(error, "--restore-to-time must be a time, but \"%.80s\" %s",
 					  of->restore_to_time, reason);
 	return true;

@@ -87,6 +87,7 @@ print_source(const Param *param)
 void
 config_print_settings(void)
 {
+	uint64_t target_ms = instant_of_parameter(config.restore_to_time);
 	char text[INSTANT_TEXT_SIZE];
 
 	for (const Param *param = params; param < params + param_count; param++)
@@ -104,8 +105,8 @@ config_print_settings(void)
 		else
 			print_source(param);
 		if (strcmp(param->flag, "restore-to-time") == 0 && *config.restore_to_time != '\0')
-			printf("; up to %s",
-				   instant_format(text, instant_of_parameter(config.restore_to_time)));
+			printf("; %s%s", target_ms != 0 ? "up to " : "a restore would fail",
+				   target_ms != 0 ? instant_format(text, target_ms) : "");
 		printf("%s\n", param->status == PARAM_WARNED ? "; no effect" : "");
 	}
 }

@@ -757,10 +757,9 @@ uint64_t
 instant_of_parameter(const char *text)
 {
 	char reason[INSTANT_TEXT_SIZE];
-	Instant instant = {0};
+	Instant instant;
 
-	Check(*text == '\0' || instant_parse(text, INSTANT_ABSOLUTE, &instant, reason));
-	return instant.last_ms;
+	return instant_parse(text, INSTANT_ABSOLUTE, &instant, reason) ? instant.last_ms : 0;
 }
 
 /* ---- output ---- */

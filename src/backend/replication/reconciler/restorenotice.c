@@ -44,8 +44,8 @@ target_is_unused(const RestoredRecord *record)
 {
 	uint64_t target_ms = instant_of_parameter(config.restore_to_time);
 
-	if (target_ms != 0)
-		return target_ms != record->target_ms;
+	if (*config.restore_to_time != '\0')
+		return target_ms == 0 || target_ms != record->target_ms;
 	return config.restore_to_revision != 0 && config.restore_to_revision != record->target_revision;
 }
 

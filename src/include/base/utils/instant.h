@@ -32,7 +32,7 @@ typedef struct Instant
 extern bool instant_parse(const char *text, uint64_t now_ms, Instant *instant,
 						  char reason[INSTANT_TEXT_SIZE]);
 
-/* The last_ms of a parameter that has passed validation, or 0 if it is empty. */
+/* The last_ms of an absolute time, or 0 if the text is empty or refused. */
 extern uint64_t instant_of_parameter(const char *text);
 
 /* Writes RFC 3339 in UTC: "2026-12-21T13:03:20Z", with milliseconds unless they are 0. */

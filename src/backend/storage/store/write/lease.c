@@ -124,13 +124,15 @@ note_lease_key(Store *store, int64_t id, uint64_t position, uint64_t count)
 	return status;
 }
 
-static Status
+/* [applier-11] A failure to read the first or last key only widens the range to all keys. */
+static void
 note_lease_range(Store *store, const LeaseState *lease)
 {
-	Status status = note_lease_key(store, lease->id, 0, 1);
+	const Bytes zero = {(const uint8_t *) "", 1};
 
-	return status == RUSD_OK ? note_lease_key(store, lease->id, lease->keys - 1, lease->keys - 1)
-							 : status;
+	if (note_lease_key(store, lease->id, 0, 1) != RUSD_OK ||
+		note_lease_key(store, lease->id, lease->keys - 1, lease->keys - 1) != RUSD_OK)
+		deleted_keys_add(&store->deleted, zero, zero, lease->keys - store->deleted.count);
 }
 
 Status
@@ -152,9 +154,9 @@ apply_lease_revoke(Store *store, const EntryBody *body, ApplyResult *result)
 	if (revoke->granted_at != 0)
 		count(store->access.area, COUNTER_KEYS_EXPIRED, lease.keys);
 	leases_remove(store->shm, revoke->id);
-	status = lease.keys >= LARGE_DELETE_KEYS ? note_lease_range(store, &lease) : RUSD_OK;
-	if (status == RUSD_OK)
-		status = delete_keys(store, &lease);
+	if (lease.keys >= LARGE_DELETE_KEYS)
+		note_lease_range(store, &lease);
+	status = delete_keys(store, &lease);
 	return status == RUSD_OK ? lease_remove_record(store, revoke->id) : status;
 }
 

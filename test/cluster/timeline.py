@@ -190,6 +190,14 @@ def test_every_kind(ctl: str, node: Node, client: Client) -> None:
     check(len(rows_of(redacted, "Large deletes")) == 4 and not re.search("txn/|alice|127.0.0.1", redacted), redacted)
 
 
+def test_logged_like_an_error(program: str) -> None:
+    with Node(program, ["--log-level=error"]) as node:
+        client = Client(node.endpoint).connect()
+        fill(client, b"jobs/", 100)
+        client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"jobs/", range_end=b"jobs0"))
+        check(wait_until(lambda: logged_deletes(node), "the delete is logged")["range"]["level"] == "info", node.log())
+
+
 def test_cluster_report(ctl: str, program: str) -> None:
     """A delete is listed once, with the client that only one member knows."""
     with Cluster(program, 3) as cluster:

@@ -35,7 +35,8 @@ log_delete(const LargeDelete *record)
 	LogField fields[13];
 	int count = 0;
 
-	if (!log_enabled(LOG_INFO))
+	/* Like PostgreSQL's level LOG, this ranks with errors, but routine deletes are no warnings. */
+	if (!log_enabled(LOG_ERROR))
 		return;
 	(void) utf8_show(record->keys.key, record->keys.key_length, key);
 	(void) utf8_show(range_end.data, range_end.length, end);

@@ -388,7 +388,7 @@ apply_batch(Applier *applier, bool *did)
 		applier->wal_is_unreadable = status != RUSD_NO_MEMORY;
 		return status;
 	}
-	times_end_batch(applier, began, now);
+	times_end_batch(applier, began);
 	if (entries > 0)
 		publish_batch(applier);
 	else /* the reader has passed records that need not be applied */

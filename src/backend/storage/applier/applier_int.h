@@ -332,12 +332,11 @@ extern void times_skip(Applier *applier, uint64_t began_ns);
 /* For an entry that has changed the revision. */
 extern void times_note_entry(Applier *applier, const WalRecord *record);
 /* Call it before the batch is published.  Its entries were committed by `began_ns`. */
-extern void times_end_batch(Applier *applier, uint64_t began_ns, uint64_t now_ns);
+extern void times_end_batch(Applier *applier, uint64_t began_ns);
 /* Returns a monotonic time before which the entry was not committed, or 0 if none is known. */
-extern uint64_t times_earliest_ns(const Applier *applier, uint64_t index, uint64_t position,
-								  uint64_t now_ns);
+extern uint64_t times_earliest_ns(const Applier *applier, uint64_t index, uint64_t position);
 /* Converts a monotonic time. */
-extern uint64_t times_wall_ms(const Applier *applier, uint64_t then_ns, uint64_t now_ns);
+extern uint64_t times_wall_ms(const Applier *applier, uint64_t then_ns);
 
 /* The following functions are in deletes.c. */
 /* For an entry that has just changed the revision, in a batch that began at `began_ns`. */

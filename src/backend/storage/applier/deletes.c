@@ -110,7 +110,7 @@ release_held(Applier *applier, uint64_t now_ns, bool is_final)
 		(!is_final && bucket_level(&log->rate, earned, RECORD_BURST_NS) < RECORD_INTERVAL_NS))
 		return;
 	bucket_take(&log->rate, earned, RECORD_BURST_NS, RECORD_INTERVAL_NS, 0);
-	log->held.recorded_ms = times_wall_ms(applier, now_ns, now_ns);
+	log->held.recorded_ms = times_wall_ms(applier, now_ns);
 	log_delete(&log->held);
 	timeline_write_delete(applier->shm->timeline, choose_record(applier->shm->timeline),
 						  &log->held);
@@ -266,7 +266,7 @@ add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys
 						 .is_continued = is_continued,
 						 .user_number = entry_user(entry),
 						 .record = {.kind = DELETE_BURST,
-									.time_ms = times_wall_ms(applier, now_ns, now_ns),
+									.time_ms = times_wall_ms(applier, now_ns),
 									.revision = revision,
 									.member_id = entry->id.member_id}};
 		set_client(&burst->record, &client);
@@ -283,7 +283,7 @@ static void
 record_large(Applier *applier, const WalRecord *entry, const EntryHeader *header, uint64_t began_ns,
 			 uint64_t now_ns)
 {
-	uint64_t earliest_ns = times_earliest_ns(applier, entry->header.index, entry->end, now_ns);
+	uint64_t earliest_ns = times_earliest_ns(applier, entry->header.index, entry->end);
 	LargeDelete record = {.kind =
 							  entry->header.kind == ENTRY_TXN ? DELETE_TRANSACTION : DELETE_RANGE,
 						  .revision = store_root(applier->store)->revision,
@@ -293,7 +293,7 @@ record_large(Applier *applier, const WalRecord *entry, const EntryHeader *header
 
 	record.last_revision = record.revision;
 	if (earliest_ns != 0 && began_ns <= earliest_ns + UINT64_C(2000000) * SPAN_MS)
-		record.time_ms = times_wall_ms(applier, earliest_ns, now_ns);
+		record.time_ms = times_wall_ms(applier, earliest_ns);
 	if (entry->header.kind == ENTRY_LEASE_REVOKE)
 	{
 		EntryLeaseRevoke revoke;

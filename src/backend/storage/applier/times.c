@@ -4,7 +4,7 @@
  *
  * Entries carry no time, so a revision gets two bounds [applier-11].  The upper one is the start of
  * its batch.  The lower one is when this member learned of the commit, unless raft has marked the
- * entry as late.  Most batches only extend the newest span, which costs one clock read.
+ * entry as late.  Most batches only extend the newest span, which costs two clock reads.
  *
  * src/backend/storage/applier/times.c
  */
@@ -25,25 +25,28 @@
 #define SPAN_PAUSE_MS 4
 #define SPAN_BURST_MS (64 * SPAN_MS)
 
+/* Reads both clocks together, because a wait between the reads would shift the result. */
 uint64_t
-times_wall_ms(const Applier *applier, uint64_t then_ns, uint64_t now_ns)
+times_wall_ms(const Applier *applier, uint64_t then_ns)
 {
+	uint64_t now_ns = applier->clock->monotonic_ns(applier->clock);
 	uint64_t wall_ns = applier->clock->wall_ns(applier->clock);
 
 	return (wall_ns - Min(wall_ns, now_ns - Min(now_ns, then_ns))) / TIMES_NS_PER_MS;
 }
 
 uint64_t
-times_earliest_ns(const Applier *applier, uint64_t index, uint64_t position, uint64_t now_ns)
+times_earliest_ns(const Applier *applier, uint64_t index, uint64_t position)
 {
 	const Shm *shm = applier->shm;
-	uint64_t committed_ns;
+	uint64_t committed_ns, now_ns;
 
 	if (index <= atomic_load_explicit(&shm->timeline->late_index, memory_order_acquire))
 		return atomic_load_explicit(&shm->timeline->late_after_ns, memory_order_relaxed);
 	committed_ns =
 		Min(log_time_find(&shm->log_times[LOG_STEP_COMMITTED_BY_PEERS], (uint32_t) position),
 			log_time_find(&shm->log_times[LOG_STEP_COMMITTED_BY_FLUSH], (uint32_t) position));
+	now_ns = applier->clock->monotonic_ns(applier->clock);
 	/* A commit is published just before its time. */
 	committed_ns = Min(committed_ns, now_ns);
 	return now_ns - committed_ns < LOG_TIMES_REACH_NS ? committed_ns : 0;
@@ -154,8 +157,7 @@ times_begin(Applier *applier, uint64_t began_ns)
 void
 times_skip(Applier *applier, uint64_t began_ns)
 {
-	add_span(applier, 0,
-			 times_wall_ms(applier, began_ns, applier->clock->monotonic_ns(applier->clock)));
+	add_span(applier, 0, times_wall_ms(applier, began_ns));
 }
 
 /* ---- batches ---- */
@@ -194,20 +196,20 @@ extend_span(Applier *applier, uint64_t latest_ms)
 }
 
 void
-times_end_batch(Applier *applier, uint64_t began_ns, uint64_t now_ns)
+times_end_batch(Applier *applier, uint64_t began_ns)
 {
 	RevisionTimes *times = &applier->times;
 	uint64_t latest_ms;
 
 	if (times->first_index == 0)
 		return;
-	latest_ms = times_wall_ms(applier, began_ns, now_ns);
+	latest_ms = times_wall_ms(applier, began_ns);
 	if (!extend_span(applier, latest_ms))
 	{
 		/* A standby's revisions happened in its source cluster. */
 		uint64_t earliest_ns = times->has_copies ? 0
 												 : times_earliest_ns(applier, times->first_index,
-																	 times->first_position, now_ns);
+																	 times->first_position);
 		uint64_t age_ms = (began_ns - Min(began_ns, earliest_ns)) / TIMES_NS_PER_MS;
 
 		add_span(applier, earliest_ns != 0 ? latest_ms - Min(latest_ms, age_ms) : 0, latest_ms);

@@ -9,6 +9,7 @@
 #include "../../../src/backend/storage/applier/applier_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/memory_files.h"
+#include "base/format/follow.h"
 #include "base/ipc/area.h"
 #include "base/ipc/logtimes.h"
 #include "base/ipc/positions.h"
@@ -160,17 +161,9 @@ text_bytes(const char *text)
 	return (Bytes){(const uint8_t *) text, strlen(text)};
 }
 
-/* `key` is NULL for an empty entry, and `end` for a put. */
 static void
-commit(Member *m, const char *key, const char *end)
+commit_entry(Member *m, uint32_t kind, EntryHeader header, const void *body, uint32_t length)
 {
-	uint64_t body[64];
-	OpHeader op = {.kind = end != NULL ? OP_DELETE : OP_PUT};
-	EntryHeader header = {.id = end != NULL ? m->client : (RequestId){0}};
-	uint32_t kind = key == NULL ? ENTRY_EMPTY : end != NULL ? ENTRY_DELETE_RANGE : ENTRY_PUT;
-	uint32_t length = key == NULL ? 0
-								  : op_encode((uint8_t *) body, &op, text_bytes(key),
-											  text_bytes(end != NULL ? end : ""), (Bytes){0});
 	uint32_t total = (uint32_t) sizeof(header) + length;
 	uint8_t *payload;
 	uint64_t position;
@@ -185,6 +178,21 @@ commit(Member *m, const char *key, const char *end)
 	atomic_store(&m->shm->positions->flushed, position);
 	atomic_store(&m->shm->positions->committed_by_flush, position);
 	log_time_record(&m->shm->log_times[LOG_STEP_COMMITTED_BY_FLUSH], position, m->now_ns);
+}
+
+/* `key` is NULL for an empty entry, and `end` for a put. */
+static void
+commit(Member *m, const char *key, const char *end)
+{
+	uint64_t body[64];
+	OpHeader op = {.kind = end != NULL ? OP_DELETE : OP_PUT};
+	EntryHeader header = {.id = end != NULL ? m->client : (RequestId){0}};
+	uint32_t kind = key == NULL ? ENTRY_EMPTY : end != NULL ? ENTRY_DELETE_RANGE : ENTRY_PUT;
+	uint32_t length = key == NULL ? 0
+								  : op_encode((uint8_t *) body, &op, text_bytes(key),
+											  text_bytes(end != NULL ? end : ""), (Bytes){0});
+
+	commit_entry(m, kind, header, body, length);
 }
 
 /* Returns the time of the put. */
@@ -316,6 +324,51 @@ late_entries_have_only_bounds(void **state)
 	assert_int_equal(time_of(m, 6), after);
 	assert_at(m, before + 14000, 3, 3, true);
 	assert_at(m, after - 1000, 3, 5, false);
+}
+
+/* With FOLLOW_VERSIONS, copies one key that the source wrote at `revision`. */
+static void
+follow_after(Member *m, uint64_t ms, FollowAction action, int64_t revision)
+{
+	struct
+	{
+		EntryFollow follow;
+		EntryVersion version;
+		char key[8];
+	} body = {{.action = action,
+			   .count = action == FOLLOW_VERSIONS,
+			   .source = 5,
+			   .number = (uint64_t) revision},
+			  {.main = revision, .create_revision = 2, .version = revision - 1, .key_length = 1},
+			  "k"};
+
+	pass(m, ms);
+	commit_entry(m, ENTRY_FOLLOW, (EntryHeader){{0}, 0, 0}, &body,
+				 body.follow.count != 0 ? sizeof(body) : sizeof(body.follow));
+	apply(m);
+}
+
+/* The source may have written a revision long before the standby copies it. */
+static void
+standby_knows_only_its_own_times(void **state)
+{
+	Member *m = *state;
+	uint64_t copied, own;
+
+	follow_after(m, 10, FOLLOW_BEGIN, 0);
+	follow_after(m, 10, FOLLOW_VERSIONS, 2);
+	follow_after(m, 1, FOLLOW_VERSIONS, 3);
+	follow_after(m, 1500, FOLLOW_VERSIONS, 4);
+	copied = m->wall_ms;
+	assert_int_equal(store_root(m->applier->store)->revision, 4);
+	follow_after(m, 1, FOLLOW_USERS, 1);
+	follow_after(m, 1, FOLLOW_END, 0);
+	own = put_after(m, 1);
+	assert_int_equal(time_of(m, 2) + time_of(m, 3) + time_of(m, 4), 0);
+	assert_int_equal(time_of(m, 5), own);
+	assert_at(m, START_MS, 1, 4, false);
+	assert_at(m, copied - 1, 3, 4, false);
+	assert_at(m, copied, 4, 4, true);
 }
 
 static void
@@ -597,12 +650,19 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(quiet_writes_are_exact),        TEST(busy_writes_share_spans),
-		TEST(late_entries_have_only_bounds), TEST(clock_steps_back),
-		TEST(replay_adds_no_time),           TEST(reused_revisions_lose_their_times),
-		TEST(foreign_files_are_ignored),     TEST(file_survives_crashes),
-		TEST(departed_client_is_named),      TEST(bursts_are_per_client),
-		TEST(flood_hides_no_huge_delete),    TEST(full_table_keeps_the_largest),
+		TEST(quiet_writes_are_exact),
+		TEST(busy_writes_share_spans),
+		TEST(late_entries_have_only_bounds),
+		TEST(clock_steps_back),
+		TEST(replay_adds_no_time),
+		TEST(reused_revisions_lose_their_times),
+		TEST(foreign_files_are_ignored),
+		TEST(file_survives_crashes),
+		TEST(departed_client_is_named),
+		TEST(bursts_are_per_client),
+		TEST(flood_hides_no_huge_delete),
+		TEST(full_table_keeps_the_largest),
+		TEST(standby_knows_only_its_own_times),
 	};
 
 	if (log_open("warn", "json", "stderr") != RUSD_OK)

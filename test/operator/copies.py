@@ -36,7 +36,7 @@ def writes_in(directory: str, only: str = "") -> set[int]:
     for parent, _, names in os.walk(directory):
         for name in names:
             path = os.path.join(parent, name)
-            if name != "figures" and re.search(only, os.path.relpath(path, directory)):
+            if name not in ("figures", "timeline") and re.search(only, os.path.relpath(path, directory)):
                 # A running server may have removed the file.
                 with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
                     found.update(map(int, MARKER.findall(content(f))))

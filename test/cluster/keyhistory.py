@@ -25,7 +25,7 @@ import txns
 from archive_reading import FAST, begin_archiving, compact, fill
 from disk_full import tmpfs
 from keyrecovery import Store
-from node import TOP, Client, Node, free_ports, missing, wait_until
+from node import TOP, Client, Node, free_ports, missing, noise, wait_until
 from restoring import archive_up_to_now, put_all
 from tutorial import SEPARATOR, STEP, run_script
 
@@ -78,6 +78,14 @@ def add_backup(store, archive):
         store.run("snapshot", "save", store.node.directory + "/backup")
         return index == store.client.call("Maintenance/Status", store.client.message("StatusRequest")).raftAppliedIndex and index
     return Path(shutil.move(store.node.directory + "/backup", archive / ("%016x.db" % wait_until(save, "a backup between two points"))))
+
+
+def remote_without(store, archive, parts):
+    """Returns the options for a remote storage that fails to deliver these parts."""
+    failing = Path(store.node.directory, "rclone")
+    failing.write_text('#!/bin/sh\nnames=$(cat)\ncase $names in *%s*) exit 1;; esac\necho "$names" | rclone "$@"\n' % "*|*".join(part.name for part in parts))
+    failing.chmod(0o755)
+    return ["--archive-remote", archive, "--rclone-program", failing]
 
 
 # ---- the model ----
@@ -331,11 +339,7 @@ def test_choice_of_the_backup(archived, tmp_path):
         assert (revisions_in(result), result["source"]["first_revision"], result["source"]["truncated"]) == (revisions, 4, False)
     assert "an earlier --since" in archived.run("history", *source, "--after-revision=4").stderr
 
-    # The remote storage fails for the parts that have revision 3.
-    failing = Path(archived.node.directory, "rclone")
-    failing.write_text('#!/bin/sh\nnames=$(cat)\ncase $names in *%s*) exit 1;; esac\necho "$names" | rclone "$@"\n' % "*|*".join(part.name for part in parts))
-    failing.chmod(0o755)
-    remote = ["--archive-remote", tmp_path, "--rclone-program", failing]
+    remote = remote_without(archived, tmp_path, parts)
     result = history(archived, "--all", *remote, status=INTERRUPTED)
     assert revisions_in(result) == [2, 4, 5] and result["source"]["truncated"] and result["changes"][1]["time"] is None
     assert [line[0] for line in archived.changes(*remote)] == ["4", "5"]
@@ -354,6 +358,40 @@ def test_wal_exceeds_the_scratch_space(archived, tmp_path):
         small = ["env", "TMPDIR=" + path]
         assert [change.previous for change in changes_in(history(archived, "precious", "--archive", tmp_path, "--values", wrapper=small))] == [None, b"1"]
         assert "\tDELETE\tprecious" in archived.run("snapshot", "changes", "--archive", tmp_path, "--prefix=prec", wrapper=small).stdout
+
+
+@pytest.mark.busy
+def test_long_list_has_no_silent_gap(archived, tmp_path):
+    """Escaped, the first values exceed what snapshot changes holds in memory."""
+    for _ in range(6):
+        archived.client.put(b"large", bytes(1000000))
+    archive_up_to_now(archived.node, str(tmp_path))
+    before = set(tmp_path.iterdir())
+    archived.client.put(b"lost", b"")
+    archive_up_to_now(archived.node, str(tmp_path))
+    remote = remote_without(archived, tmp_path, set(tmp_path.iterdir()) - before)
+    compact(archived.client, archived.client.put(b"last", b"").header.revision)
+    archive_up_to_now(archived.node, str(tmp_path))
+    add_backup(archived, tmp_path)
+
+    assert [(line[0], len(line[3])) for line in archived.changes("--archive", tmp_path)] == [*((str(i), 4000000) for i in range(2, 8)), ("8", 0), ("9", 0)]
+    assert archived.run("snapshot", "changes", *remote).stdout == "9\tPUT\tlast\t\n"
+    with tmpfs(40) as path:
+        assert "has a gap" in archived.run("snapshot", "changes", *remote, wrapper=["env", "TMPDIR=" + path], status=1).stderr
+
+
+@pytest.mark.busy
+def test_compactions_on_a_nearly_full_disk(archived, tmp_path):
+    """A replay defragments a store above 32 MiB if less than 64 MiB are free, which it cannot do during a compaction."""
+    for i in range(40):
+        revision = archived.client.put(b"%d" % i, noise(1000000)).header.revision
+        archived.client.call("KV/Compact", archived.client.message("CompactionRequest", revision=revision))
+    archive_up_to_now(archived.node, str(tmp_path))
+    with tmpfs(90) as path:
+        small = ["env", "TMPDIR=" + path]
+        assert revisions_in(history(archived, "--all", "--archive", tmp_path, wrapper=small)) == list(range(2, 42))
+        archived.run("snapshot", "restore", "--archive", tmp_path, "--data-dir", path + "/new", wrapper=small)
+        assert json.loads(archived.run("hashkv", "--data-dir", path + "/new", "-w", "json").stdout)["hash"] == archived.client.hash().hash
 
 
 # ---- a server that misbehaves ----

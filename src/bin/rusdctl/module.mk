@@ -25,6 +25,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/followhistory.o
 RUSDCTL_OBJS += src/bin/rusdctl/followsource.o
 RUSDCTL_OBJS += src/bin/rusdctl/followtarget.o
 RUSDCTL_OBJS += src/bin/rusdctl/global.o
+RUSDCTL_OBJS += src/bin/rusdctl/heldoutput.o
 RUSDCTL_OBJS += src/bin/rusdctl/history.o
 RUSDCTL_OBJS += src/bin/rusdctl/rusdctl.o
 RUSDCTL_OBJS += src/bin/rusdctl/output.o

@@ -24,6 +24,7 @@
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
+#include "heldoutput.h"
 #include "rehearse.h"
 #include "remotearchive.h"
 #include "snapshot.h"
@@ -294,34 +295,12 @@ choose_filter(void)
 	return (RestoreRange){{key.data, key.len}, {end.data, end.len}};
 }
 
-/* Output up to this size is held back, so that a failed or restarted replay leaves no lines behind. */
-#define HELD_BYTES_MAX (16 << 20)
-
-typedef struct ChangeOutput
-{
-	FILE *stream; /* in memory, or stdout */
-	char *held;
-	size_t held_bytes;
-} ChangeOutput;
-
-static void
-release_output(ChangeOutput *output)
-{
-	if (output->stream == stdout)
-		return;
-	if (ferror(output->stream) || fclose(output->stream) != 0)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	(void) fwrite(output->held, 1, output->held_bytes, stdout);
-	free(output->held);
-	output->stream = stdout;
-}
-
+/* A failed or restarted replay should leave no lines behind. */
 static bool
 discard_output(const ChangeListing *listing)
 {
-	ChangeOutput *output = listing->arg;
-
-	return output->stream != stdout && fseek(output->stream, 0, SEEK_SET) == 0;
+	(void) listing;
+	return held_discard();
 }
 
 static void
@@ -345,26 +324,23 @@ print_escaped(FILE *output, Bytes bytes, char end)
 static bool
 print_archived_change(const ChangeListing *listing, const KeyChange *change)
 {
-	ChangeOutput *output = listing->arg;
+	FILE *output = held_stream();
 	uint64_t point_ms = change->revision > listing->backup_revision ? change->bounds.latest_ms : 0;
 	char when[INSTANT_TEXT_SIZE];
 
 	if (shows_times)
-		(void) fprintf(output->stream, "%s\t",
+		(void) fprintf(output, "%s\t",
 					   point_ms != 0 ? instant_format(when, point_ms / 1000 * 1000) : "-");
-	(void) fprintf(output->stream, "%" PRId64 "\t%s\t", change->revision,
+	(void) fprintf(output, "%" PRId64 "\t%s\t", change->revision,
 				   change->is_delete ? "DELETE" : "PUT");
-	print_escaped(output->stream, change->kv.key, '\t');
-	print_escaped(output->stream, change->kv.value, '\n');
-	if (output->stream != stdout && ftell(output->stream) > HELD_BYTES_MAX)
-		release_output(output);
+	print_escaped(output, change->kv.key, '\t');
+	print_escaped(output, change->kv.value, '\n');
 	return !ferror(stdout);
 }
 
 static int
 run_changes(int argc, char **argv)
 {
-	static ChangeOutput output;
 	RestoreRange range;
 	RestoreSource source;
 	ChangeListing listing = {.ranges = &range,
@@ -372,31 +348,27 @@ run_changes(int argc, char **argv)
 							 .after = after_revision,
 							 .needs_all = after_revision != 0,
 							 .take = print_archived_change,
-							 .discard = discard_output,
-							 .arg = &output};
-	bool is_listed;
+							 .discard = discard_output};
+	const char *error = NULL;
 
 	if (argc > 1 || (directory == NULL && remote_archive == NULL) || after_revision < 0)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot changes needs --archive and a non-negative revision");
 	range = choose_filter();
 	source = archive_source(argv[0], directory, (RestoreTarget){.revision = after_revision}, true);
 	offline_begin("changes", "info", NULL);
-	output.stream = open_memstream(&output.held, &output.held_bytes);
-	if (output.stream == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	is_listed = restore_list_changes(&source, &listing);
-	if (!is_listed)
-		(void) discard_output(&listing);
-	release_output(&output);
-	if (is_listed && (fflush(stdout) != 0 || ferror(stdout)))
-	{
-		log_error("could not list key changes",
-				  LOG_TEXT("error", "could not write to standard output"));
-		is_listed = false;
-	}
-	/* leave() would report an unwritable standard output again. */
-	if (!is_listed)
+	/* These use exit(), because leave() would report an unwritable standard output again. */
+	if (!restore_list_changes(&source, &listing))
 		exit(EXIT_ERROR);
+	held_release();
+	if (fflush(stdout) != 0 || ferror(stdout))
+		error = "could not write to standard output";
+	else if (listing.has_gap)
+		error = "the output has a gap, because $TMPDIR had no space to hold it back";
+	if (error != NULL)
+	{
+		log_error("could not list key changes", LOG_TEXT("error", error));
+		exit(EXIT_ERROR);
+	}
 	report_downloaded(source.archive);
 	return 0;
 }

@@ -8,6 +8,7 @@
 
 #include "api/services/services.h"
 #include "base/ipc/timeline.h"
+#include "base/utils/config.h"
 #include "base/utils/utf8.h"
 #include "timeline_int.h"
 
@@ -64,6 +65,8 @@ admin_revision_times(RpcCall *call)
 	response.at_known = result.at_known;
 	response.oldest_revision = result.oldest.first;
 	response.oldest_ms = result.oldest.latest_ms;
+	response.compacts_near_quota = config_serves_when_full();
+	response.quota_history_ms = (uint64_t) config.quota_history / 1000000;
 	return call_answer_message(call, &response.base);
 }
 

@@ -173,7 +173,7 @@ def test_actions_and_undo(store, tmp_path):
 def test_manual(ctl, program, tmp_path):
     """test/clients/kubernetes.py runs the page's "bash" blocks."""
     def masked(text):
-        return re.sub(r"cluster [0-9a-f]+,|\d{4}-\S+Z|/\S+/rusd-recover\S+", "*", text)
+        return re.sub(r"cluster [0-9a-f]+,|\d{4}-\S+Z|unknown {13}|/\S+/rusd-recover\S+", "*", text)
     page = Path(TOP, "doc/recover.md").read_text().replace("/var/backups/archive", str(tmp_path))
     steps = STEP.findall(page)
     assert sum(bool(expected) for _, expected in steps) == page.count("```text") > 0

@@ -91,7 +91,21 @@ def test_compaction_within_the_period(store):
     store.refuses("does not cover the whole period", *words)
     store.lose()
     assert not store.recover(*words)["complete"]
-    assert "does not cover the whole period" in store.run("recover", *words, "--apply").stderr and store.selected() == JOBS
+    errors = store.run("recover", *words, "--apply", status=1).stderr
+    assert "does not cover the whole period" in errors and "may still be missing" in errors and store.selected() == JOBS and not saved_sources()
+
+
+def test_deletes_after_the_end_of_the_source(store, tmp_path):
+    store.lose()
+    store.run("snapshot", "save", tmp_path / "db")
+    store.compact()
+    later, words = {b"jobs/0": b"last", b"jobs/new": b""}, ["--prefix", "--deleted-after-revision=1", "--snapshot", tmp_path / "db"]
+    store.lose(later)
+    store.refuses("for later deletes", "jobs/new", *words)
+    assert store.recover("jobs/", *words, "--apply")["complete"] and store.selected() == {**JOBS, **later}
+    store.delete(b"jobs/", b"jobs0")
+    store.compact()
+    assert not store.recover("jobs/", *words, "--apply", status=1)["complete"] and store.selected() == JOBS
 
 
 def test_snapshot(store, program, tmp_path):
@@ -100,7 +114,7 @@ def test_snapshot(store, program, tmp_path):
     store.compact()
     words = ["jobs/", "--prefix", "--snapshot", tmp_path / "db"]
     assert "values may be stale" in store.run("recover", *words, target).stderr
-    assert "for later deletes" in store.run("recover", *words, "--deleted-since=20m", "--apply").stderr
+    assert store.recover(*words, "--deleted-since=20m", "--apply")["complete"]
     assert store.selected() == {**LAST, b"jobs/kept": b""}
     with Node(program) as node:
         other = Store(store.ctl, node)
@@ -129,11 +143,15 @@ def test_remote_archive(ctl, program, tmp_path):
 
 
 def test_times_of_a_live_cluster(store):
-    store.lose({b"jobs/old": b""})
-    store.fill(JOBS)
-    instant = quiet_instant()
-    store.fill({b"jobs/0": b"last"})
-    store.delete(b"jobs/", b"jobs0")
+    def timed_incident():
+        """A member that stalls does not know the times."""
+        store.lose({b"jobs/old": b""})
+        store.fill(JOBS)
+        revision, instant = store.revision(), quiet_instant()
+        store.lose({b"jobs/0": b"last"})
+        listed = json.loads(store.run("history", "--all", "--after-revision", revision - 1, "-w", "json").stdout)
+        return all(change["time"] for change in listed["changes"]) and instant
+    instant = wait_until(timed_incident, "changes with times")
     assert actions(store.recover("jobs/", "--prefix", "--deleted-since", instant)) == dict.fromkeys(JOBS, "create")
     assert store.recover("jobs/", "--prefix", "--to-time", instant, "--apply")["stale_keys"] == 1 and store.content() == JOBS
 

@@ -109,7 +109,7 @@ class Trial:
         self.seen["killed"] += status < 0
         return json.loads(command.lines[0].partition(',"result"')[0] + "}" if status < 0 else command.lines[0]), status
 
-    def check_run(self, plan, status, source, model):
+    def check_run(self, plan, status, source, model, is_partial=False):
         """Returns the state at planning, and the keys to write."""
         first = plan["target"]["revision"]
         planned = previous = self.state(first)
@@ -130,7 +130,7 @@ class Trial:
         if status >= 0:
             failed = set(failures(plan))
             assert wanted - reached <= failed <= wanted & touched
-            assert status == bool(failed) and plan["result"]["done"] == len(wanted - failed)
+            assert status == bool(failed or is_partial) and plan["result"]["done"] == len(wanted - failed)
             self.seen["conflict"] += len(failed)
         return planned, wanted
 
@@ -185,20 +185,23 @@ class Trial:
         if is_undelete:
             source = {}
         words = ["--match", pattern, option, "1h" if option == "--deleted-since" else str(start), "--apply", "--max-txn-ops=2"]
-        read_to = self.compacted if option == "--deleted-since" else start
+        # That hour includes the compaction above.
+        is_partial = option == "--deleted-since"
+        read_to = self.compacted if is_partial else start
 
         def model(now):
             keys = source if is_undelete else {*source, *now}
             return {key: expected_action(source.get(key), now.get(key), []) for key in keys if fnmatch.fnmatchcase(key, pattern.encode())}
 
         for kill_at in (1, chooser.randint(1, 6), None):
-            plan, status = self.run_disturbed(words, kill_at) if kill_at else (store.recover(*words), 0)
+            plan, status = self.run_disturbed(words, kill_at) if kill_at else (store.recover(*words, status=int(is_partial)), int(is_partial))
             if is_undelete:
                 source.update(self.last_deleted(max(read_to, self.compacted), plan["source"]["revision"]))
                 read_to = plan["source"]["revision"]
-            self.check_run(plan, status, source, model)
-            assert len(saved_sources()) == (status != 0)
-            if status == 0:
+            self.check_run(plan, status, source, model, is_partial)
+            is_finished = status >= 0 and not failures(plan)
+            assert len(saved_sources()) == (not is_finished)
+            if is_finished:
                 return
             self.compact()
             self.seen["compacted " + option] += 1

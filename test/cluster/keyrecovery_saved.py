@@ -115,6 +115,32 @@ def test_relative_time_has_moved(store):
     assert store.selected() == {**JOBS, **later} and not saved_sources()
 
 
+def test_period_of_deletes_has_moved(store):
+    store.lose()
+    words = ["jobs/", "--prefix", "--deleted-after-revision=1"]
+    saved = fail_halfway(store, *words)
+    earlier = time.time() - 2 * 3600
+    os.utime(saved, (earlier, earlier))
+    store.refuses("means another point by now", *words)
+    os.utime(saved)
+    store.compact()
+    store.compact()
+    assert not store.recover(*words, "--apply")["complete"] and store.selected() == JOBS and not saved_sources()
+
+
+def test_file_of_another_user(store):
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    words = store.lose()
+    saved = fail_halfway(store, *words)
+    try:
+        os.chown(saved, 65534, -1)
+    except OSError:
+        pytest.skip("there is no other user")
+    store.refuses("belongs to another user", "--resume", saved)
+    assert "Continuing" not in store.run("recover", *words, "--apply").stderr and saved_sources() == [saved]
+
+
 def test_snapshot_is_replaced(store, tmp_path):
     words, newer = ["jobs/", "--prefix", "--snapshot", tmp_path / "db"], dict.fromkeys(JOBS, b"newer")
     for pairs in (JOBS, newer):
@@ -195,6 +221,20 @@ def test_quota_check(store):
         assert "does not report its quota" in store.run("recover", *words, via=proxy.endpoint).stderr
     store.run("recover", *words, "--apply", "--skip-quota-check", status=None)
     assert store.content()
+
+
+@pytest.mark.node(flags=["--quota-backend-bytes=4194304"])
+def test_reserve_may_suffice(store):
+    pairs = {b"jobs/%02d" % i: noise(100000) for i in range(22)}
+    errors = store.run("recover", *store.lose(pairs), "--apply", "--max-txn-ops=1", status=None).stderr
+    assert "may fit the reserve" in errors and store.content()
+
+
+@pytest.mark.node(flags=["--quota-backend-bytes=4194304", "--quota-history=0s"])
+def test_compaction_may_suffice(store):
+    pairs = {b"jobs/%02d" % i: noise(100000) for i in range(26)}
+    words = [*store.lose(pairs), "--apply", "--max-txn-ops=1"]
+    assert "only if the leader compacts" in store.run("recover", *words, status=None).stderr and store.content()
 
 
 @pytest.mark.node(flags=["--quota-backend-bytes=4194304"])

@@ -326,7 +326,7 @@ explain_unknown_revision(const Live *live, uint64_t wall_ms, RevisionBounds boun
 		return ctl_printf("the cluster's record of times begins at %s",
 						  instant_format(oldest, bounds.oldest_ms));
 	return ctl_printf("no member in --endpoints has recorded that time, at which the revision was "
-					  "between %" PRId64 " and %" PRId64,
+					  "between %" PRId64 " and %" PRId64 "; another member may have",
 					  bounds.min, bounds.max);
 }
 

@@ -300,6 +300,8 @@ print_notes(const History *history, const ChangeQuery *query, const ChangeReach 
 	if (!reach->has_times)
 		untimed = reach->source == SOURCE_SNAPSHOT ? ", because a snapshot has no times"
 												   : ", because the server records no times";
+	else if (reach->source == SOURCE_CLUSTER)
+		untimed = ", except perhaps to members that are not in --endpoints";
 	if (history->untimed_changes > 0 && (query->since_ms != 0 || query->until_ms != 0))
 		ctl_complain("Warning: %" PRIu64 " of the changes may lie outside --since and --until: "
 					 "their time is unknown%s",

@@ -194,7 +194,7 @@ check_source_cluster(const Plan *plan)
 }
 
 does_not_return static void
-fail_empty(const Plan *plan, const RestoreRange *range)
+fail_empty(const Plan *plan, const RestoreRange *range, const Origin *origin)
 {
 	Bytes name = selection_name(range);
 	bool is_key = plan->pattern == NULL && range->range_end.length == 0;
@@ -203,6 +203,10 @@ fail_empty(const Plan *plan, const RestoreRange *range)
 			? ctl_printf("that matches %s", quoted(plan->pattern, strlen(plan->pattern)))
 			: ctl_printf("%s%s", is_key ? "" : "with the prefix ", quoted(name.data, name.length));
 
+	if (!origin_is_cluster(origin) && source_ends_early(plan))
+		defer_warning(ctl_printf("the source ends at revision %" PRId64
+								 ": for later deletes, read the cluster's own history",
+								 plan->source_revision));
 	print_warnings();
 	if (plan->is_undelete)
 		ctl_fail(EXIT_ERROR,
@@ -217,7 +221,7 @@ fail_empty(const Plan *plan, const RestoreRange *range)
 
 /* Each range counts by itself, or --delete-new would empty a mistyped one among several. */
 static void
-check_selection(const Plan *plan, KeyFile *source)
+check_selection(const Plan *plan, KeyFile *source, const Origin *origin)
 {
 	for (size_t i = 0; i < plan->range_count; i++)
 	{
@@ -226,7 +230,7 @@ check_selection(const Plan *plan, KeyFile *source)
 		do
 		{
 			if (!keyfile_read(source, &state))
-				fail_empty(plan, &plan->ranges[i]);
+				fail_empty(plan, &plan->ranges[i], origin);
 		} while (!selection_has(&plan->ranges[i], state.key));
 	}
 	keyfile_rewind(source);
@@ -264,6 +268,26 @@ open_resumed(Plan *plan)
 	return source;
 }
 
+static void
+read_source(const Origin *origin, Plan *plan, KeyFile *keys)
+{
+	KeyFile extended;
+
+	*keys = origin_read(origin, plan);
+	cluster_identify(plan);
+	check_source_cluster(plan);
+	check_selection(plan, keys, origin);
+	/* The source has deletes of the period, so all later ones belong to it too. */
+	if (origin_is_cluster(origin) || !source_ends_early(plan))
+		return;
+	if (add_later_deletes(plan, keys, false, &extended))
+	{
+		keyfile_close(keys);
+		*keys = extended;
+	}
+	cluster_identify(plan);
+}
+
 static KeyFile *
 open_source(Plan *plan, KeyFile *unsaved, int argc, char **argv)
 {
@@ -280,14 +304,14 @@ open_source(Plan *plan, KeyFile *unsaved, int argc, char **argv)
 	cluster_identify(plan);
 	saved = saved_find(&origin, plan, given.apply);
 	if (saved == NULL)
-		*unsaved = origin_read(&origin, plan);
-	else if (!plan->is_undelete || !origin_is_cluster(&origin) ||
-			 !add_later_deletes(plan, saved, unsaved))
-		unsaved = NULL;
-	cluster_identify(plan);
-	check_source_cluster(plan);
-	if (saved == NULL)
-		check_selection(plan, unsaved);
+		read_source(&origin, plan, unsaved);
+	else
+	{
+		if (!source_ends_early(plan) || !add_later_deletes(plan, saved, true, unsaved))
+			unsaved = NULL;
+		cluster_identify(plan);
+		check_source_cluster(plan);
+	}
 	/* Save before anything else can fail, because a compaction may come at any time. */
 	if (given.apply && (unsaved != NULL || saved_lacks_options(plan)))
 		return saved_write(&origin, plan, unsaved != NULL ? unsaved : saved);
@@ -332,5 +356,9 @@ run_recover(int argc, char **argv)
 		plan_apply(&plan);
 	saved_finish(&plan, given.apply);
 	keyfile_close(&plan.steps);
+	if (given.apply && plan.lacks_deletes)
+		ctl_fail(EXIT_ERROR,
+				 "all planned writes are done, but other keys that were deleted in that "
+				 "period may still be missing: see the warnings above");
 	return 0;
 }

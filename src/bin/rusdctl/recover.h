@@ -125,8 +125,9 @@ typedef struct Plan
 	int64_t revision;
 	uint64_t source_cluster_id; /* 0: unknown */
 	int64_t source_revision;
-	bool lacks_deletes;     /* the source of an undelete does not cover the whole period */
-	const char *saved_path; /* of the saved source, or NULL */
+	bool lacks_deletes;       /* the source of an undelete does not cover the whole period */
+	bool lacks_later_deletes; /* a rerun could not read all that followed its saved source */
+	const char *saved_path;   /* of the saved source, or NULL */
 
 	/* Set by check_stale_values(). */
 	bool is_stale_known;
@@ -182,8 +183,10 @@ extern bool cluster_read(Bytes key, int64_t revision, KeyState *state, const cha
 extern WriteResult cluster_write(const Step *steps, size_t count, const char **error);
 /* Returns NULL if the endpoint does not report its status, or reports no quota. */
 extern const Etcdserverpb__StatusResponse *cluster_quota_status(void);
-/* Is the endpoint rusd, which compresses values unless that is turned off? */
-extern bool cluster_may_compress(void);
+/* Is the endpoint rusd, which compresses values and compacts near its quota unless that is turned off? */
+extern bool cluster_is_rusd(void);
+/* Returns NULL unless the endpoint tells its revision at that time.  0 asks only for its settings. */
+extern const Rusdpb__RevisionTimesResponse *cluster_times(uint64_t wall_ms);
 /* The time at which to give up on an outage that begins now. */
 extern int64_t cluster_retry_deadline(void);
 
@@ -228,10 +231,12 @@ extern bool origin_is_cluster(const Origin *origin);
 /* Returns the selected keys in key order, and sets the plan's source. */
 extern KeyFile origin_read(const Origin *origin, Plan *plan);
 /*
- * Adds the keys that the cluster has deleted after the source of an undelete was read.  Returns false,
- * and leaves *extended unset, if there are none.
+ * Adds the keys that the cluster has deleted after the end of an undelete's source.  Returns false, and
+ * leaves *extended unset, if there are none.
  */
-extern bool add_later_deletes(Plan *plan, KeyFile *source, KeyFile *extended);
+extern bool add_later_deletes(Plan *plan, KeyFile *source, bool is_rerun, KeyFile *extended);
+/* Is the source of an undelete from the target cluster, which has later revisions? */
+extern bool source_ends_early(const Plan *plan);
 /* Warns if keys were written between the source's revision and their delete. */
 extern void check_stale_values(Plan *plan);
 

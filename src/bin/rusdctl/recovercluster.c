@@ -265,8 +265,17 @@ cluster_quota_status(void)
 	return status != NULL && status->dbsizequota != 0 ? status : NULL;
 }
 
+const Rusdpb__RevisionTimesResponse *
+cluster_times(uint64_t wall_ms)
+{
+	Rusdpb__RevisionTimesRequest request = RUSDPB__REVISION_TIMES_REQUEST__INIT;
+
+	request.at_ms = wall_ms;
+	return ctl_try(cluster.client, &revision_times_method, &request.base, &(const char *){NULL});
+}
+
 bool
-cluster_may_compress(void)
+cluster_is_rusd(void)
 {
 	Rusdpb__UpgradeRequest request = RUSDPB__UPGRADE_REQUEST__INIT;
 

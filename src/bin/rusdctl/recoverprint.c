@@ -204,7 +204,8 @@ print_json_summary(const Plan *plan)
 		{NULL, NULL, "transactions", FIELD_NUMBER, plan->transactions},
 		{NULL, NULL, "atomic", FIELD_BOOL, plan->transactions <= 1},
 		{NULL, NULL, plan->is_stale_known ? "stale_keys" : NULL, FIELD_NUMBER, plan->stale_keys},
-		{NULL, NULL, plan->is_undelete ? "complete" : NULL, FIELD_BOOL, !plan->lacks_deletes},
+		{NULL, NULL, plan->is_undelete ? "complete" : NULL, FIELD_BOOL,
+		 !plan->lacks_deletes && !plan->lacks_later_deletes},
 		{NULL, NULL, plan->saved_path != NULL ? "saved_source" : NULL, FIELD_TEXT,
 		 .text = plan->saved_path}};
 

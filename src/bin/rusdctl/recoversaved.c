@@ -29,9 +29,9 @@
 #define RANDOM_SUFFIX "XXXXXX"
 /*
  * After this time, "20m" or "09:12" may as well refer to a new incident as to the unfinished one.  It
- * must be well below a day, after which a time of day repeats.
+ * is short, because a refusal loses nothing.
  */
-#define RERUN_SECONDS_MAX (6 * 3600)
+#define RERUN_SECONDS_MAX 3600
 
 /* Stored in the file. */
 #define SAVED_UNDELETE 1
@@ -233,8 +233,14 @@ saved_open(const char *path, Plan *plan, bool will_apply)
 {
 	/* O_NONBLOCK, because opening a FIFO would hang. */
 	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	struct stat about;
 	Saved named;
 
+	/* Once the file is gone, anyone can put another under the name that an error has shown. */
+	if (descriptor >= 0 && fstat(descriptor, &about) == 0 && about.st_uid != geteuid() &&
+		about.st_uid != 0)
+		ctl_fail(EXIT_ERROR, "%s belongs to another user: if you trust it, resume from a copy",
+				 printable(path));
 	if (descriptor >= 0 && will_apply)
 		(void) is_locked_by_another(descriptor, false);
 	if (!keyfile_open_sealed(&named.file, path, descriptor) || !read_header(&named))
@@ -276,9 +282,9 @@ is_other_history(Saved *candidate, const Origin *origin, const Plan *plan)
 static bool
 has_moved(const Saved *candidate, const Origin *origin, const Plan *plan)
 {
-	return origin->wall_ms != candidate->wall_ms ||
-		   (origin_has_archive(origin) && !plan->is_undelete && origin->revision == 0 &&
-			origin->time == NULL);
+	/* A period of deletes ends now. */
+	return origin->wall_ms != candidate->wall_ms || plan->is_undelete ||
+		   (origin_has_archive(origin) && origin->revision == 0 && origin->time == NULL);
 }
 
 /* Takes over the descriptor.  Returns NULL, with a warning, if the file cannot be used. */

@@ -182,8 +182,12 @@ finish_deletes(Plan *plan, Deletes *deletes, const ChangeReach *reach)
 	if (deletes->undated > 0)
 		warn_of_missing(plan,
 						ctl_printf("left out deletes whose time is unknown (%" PRIu64
-								   "): to include them, use --deleted-after-revision=%" PRId64,
-								   deletes->undated, deletes->first_undated - 1));
+								   "): %sto include them, use --deleted-after-revision=%" PRId64,
+								   deletes->undated,
+								   reach->source == SOURCE_CLUSTER
+									   ? "name all members in --endpoints, or, "
+									   : "",
+								   deletes->first_undated - 1));
 	plan->source_cluster_id = reach->cluster_id;
 	plan->source_revision = reach->last_revision;
 	return keys;
@@ -207,17 +211,20 @@ read_deletes(const Origin *origin, Plan *plan)
 	if (after == 0 && !reach.has_times)
 		ctl_fail(EXIT_ERROR, "the source has no times: find the revision with rusdctl history, and "
 							 "give --deleted-after-revision");
-	if (!origin_is_cluster(origin) && reach.cluster_id == plan->cluster_id &&
-		reach.last_revision < plan->revision)
-		defer_warning(ctl_printf("the source ends at revision %" PRId64
-								 ": for later deletes, read the cluster's own history",
-								 reach.last_revision));
 	return finish_deletes(plan, &deletes, &reach);
 }
 
 bool
-add_later_deletes(Plan *plan, KeyFile *source, KeyFile *extended)
+source_ends_early(const Plan *plan)
 {
+	return plan->is_undelete && plan->source_cluster_id == plan->cluster_id &&
+		   plan->source_revision < plan->revision;
+}
+
+bool
+add_later_deletes(Plan *plan, KeyFile *source, bool is_rerun, KeyFile *extended)
+{
+	bool lacked_deletes = plan->lacks_deletes;
 	Deletes deletes = {.since_ms = 0};
 	ChangeQuery query = query_for_deletes(plan, plan->source_revision, &deletes);
 	ChangeReach reach;
@@ -227,6 +234,10 @@ add_later_deletes(Plan *plan, KeyFile *source, KeyFile *extended)
 
 	if (changes_try(&query, &reach, &error))
 	{
+		if (reach.is_truncated)
+			defer_warning(ctl_printf("the %ssource ends at revision %" PRId64
+									 ", and the cluster has compacted some later changes",
+									 is_rerun ? "saved " : "", plan->source_revision));
 		later = finish_deletes(plan, &deletes, &reach);
 		has_more = later.unread > 0;
 		if (has_more)
@@ -236,10 +247,16 @@ add_later_deletes(Plan *plan, KeyFile *source, KeyFile *extended)
 	{
 		later = keysort_end(deletes.sort);
 		warn_of_missing(plan, ctl_printf("could not read the deletes after revision %" PRId64
-										 " (%s): using only the saved keys",
+										 " (%s): using only the earlier ones",
 										 plan->source_revision, error));
 	}
 	keyfile_close(&later);
+	/* A rerun owes only the period of the first run, whose own writes may have caused a compaction. */
+	if (is_rerun)
+	{
+		plan->lacks_later_deletes = plan->lacks_deletes;
+		plan->lacks_deletes = lacked_deletes;
+	}
 	return has_more;
 }
 

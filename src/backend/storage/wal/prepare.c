@@ -81,7 +81,8 @@ struct WalSupply
 	size_t entered;        /* segments in this period */
 	size_t entered_before; /* and in the one before */
 	bool has_spare;
-	int file; /* WAL_PREPARE_NAME while it is being filled, else -1 */
+	bool has_withdrawn; /* a prepared segment is gone, and the directory is not synced yet */
+	int file;           /* WAL_PREPARE_NAME while it is being filled, else -1 */
 	uint64_t filled;
 	/* when to try again after the disk had no room, or 0 if that is possible at any time */
 	uint64_t retry_at;
@@ -539,11 +540,22 @@ wal_supply_verify_next(WalSupply *supply)
 		(status == RUSD_NOT_FOUND || supply->fs->unlink(supply->fs, name) == 0))
 	{
 		supply->count--;
+		supply->has_withdrawn = true;
 		repairs_count_found(shm, REPAIR_WAL);
 		repairs_count_repaired(shm, REPAIR_WAL);
 	}
 	else
 		atomic_store(&shm->segments->ready_end, next->sequence + 1);
+}
+
+/* The replacement of a withdrawn segment may get another name, and a crash must not leave both. */
+static Status
+sync_withdrawal(WalSupply *supply)
+{
+	int result = supply->fs->sync_dir(supply->fs, WAL_FOLDER);
+
+	supply->has_withdrawn = false;
+	return result < 0 ? cannot_be_repeated(supply, result) : RUSD_OK;
 }
 
 /* Removes the file that is being filled. */
@@ -842,7 +854,9 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 		resume_writes(supply);
 	if (makes_room)
 		keep_nothing(supply);
-	if (unlikely(is_retired(supply, wal_supply_oldest(supply))) && removable(supply) > 0)
+	if (unlikely(supply->has_withdrawn))
+		status = sync_withdrawal(supply);
+	else if (unlikely(is_retired(supply, wal_supply_oldest(supply))) && removable(supply) > 0)
 		status = remove_oldest(supply);
 	else if (makes_room && removable(supply) > STOCK)
 	{

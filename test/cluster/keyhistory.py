@@ -387,11 +387,12 @@ def test_compactions_on_a_nearly_full_disk(archived, tmp_path):
         revision = archived.client.put(b"%d" % i, noise(1000000)).header.revision
         archived.client.call("KV/Compact", archived.client.message("CompactionRequest", revision=revision))
     archive_up_to_now(archived.node, str(tmp_path))
-    with tmpfs(90) as path:
+    with tmpfs(63) as path:
         small = ["env", "TMPDIR=" + path]
         assert revisions_in(history(archived, "--all", "--archive", tmp_path, wrapper=small)) == list(range(2, 42))
         archived.run("snapshot", "restore", "--archive", tmp_path, "--data-dir", path + "/new", wrapper=small)
-        assert json.loads(archived.run("hashkv", "--data-dir", path + "/new", "-w", "json").stdout)["hash"] == archived.client.hash().hash
+        restored = shutil.move(path + "/new", archived.node.directory)
+    assert json.loads(archived.run("hashkv", "--data-dir", restored, "-w", "json").stdout)["hash"] == archived.client.hash().hash
 
 
 # ---- a server that misbehaves ----

@@ -92,6 +92,17 @@ def host(row: Row) -> str:
 
 # ---- clients ----
 
+def test_deletes_a_prefix(command: str, ctl: str, program: str) -> None:
+    with Node(program, FLAGS) as server:
+        guest = Guest(server, GUILTY)
+        for key in b"jobs/report", b"users/ann":
+            guest.put(key, 10)
+        command = command.replace("PREFIX", "jobs/")
+        assert "DELETE" not in told(command, ctl, server)
+        guest.ask("kv/deleterange", key=b"jobs/", range_end=b"v")
+        assert re.findall(r'DELETE +"(.*)"', told(command, ctl, server)) == ["jobs/report"]
+
+
 def test_lists_everything(command: str, ctl: str, program: str) -> None:
     with Node(program, FLAGS) as server:
         guilty, innocent = Guest(server, GUILTY), Guest(server, INNOCENT)
@@ -321,6 +332,7 @@ def test_leader_changes(command: str, ctl: str, program: str) -> None:
 
 
 TROUBLES = {
+    "Keys are missing or were overwritten": test_deletes_a_prefix,
     "All writes time out": test_lost_quorum,
     "High outbound traffic": test_lists_everything,
     "Data grows without new keys": test_rewrites,

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import itertools
 import os
 import random
 import re
@@ -371,14 +372,14 @@ class Operator:
             self.world.snapshot = directory + "/saved.db"
 
     def undelete(self) -> None:
-        """Deletes two keys of its own, writes one again, and runs rusdctl recover."""
+        """Deletes two keys of its own, writes one again, and runs rusdctl recover: once by revision, and once by time."""
         world = self.world
-        for machine in world.serving()[:1]:
+        for machine, point in itertools.product(world.serving()[:1], ("--to-revision={}", "--deleted-since=1h")):
             prefix, history = b"undelete-%d/" % world.next_number(), machine.history()
             keys = {"key": encoded(prefix), "range_end": encoded(prefix + b"z")}
             revision = machine.put(prefix + b"a", b"old") and machine.put(prefix + b"b", b"old")
             if history and revision and machine.call("kv/deleterange", **keys) and machine.put(prefix + b"b", b"new"):
-                done = world.ctl([machine], "recover", prefix.decode(), "--prefix", "--to-revision=%d" % revision, "--apply")
+                done = world.ctl([machine], "recover", prefix.decode(), "--prefix", point.format(revision), "--apply")
                 found = machine.call("kv/range", **keys)
                 values = found and [kv["value"] for kv in found.get("kvs", [])]
                 if done.returncode == 0 and found and machine.history() == history and values != [encoded(b"old"), encoded(b"new")]:

@@ -98,7 +98,7 @@ def test_has_no_data_and_no_secrets(node):
             assert exchange(connection, "GET", "/metrics")[0] == 200
             pid = holder_of(node, connection)
             maps = Path("/proc/%d/maps" % pid).read_text().splitlines()
-            assert not [line for line in maps if node.data in line or re.search(r"memfd:rusd(-pages)? ", line)]
+            assert not [line for line in maps if node.data in line or re.search(r"memfd:rusd(-pages|-wal)? ", line)]
             assert not [name for name in descriptors_of(pid).values() if node.data in name or "memfd" in name]
             assert known_to(pid) == ({"TLS"} if tls else set())
             assert "\nSeccomp:\t2" in Path("/proc/%d/status" % pid).read_text()

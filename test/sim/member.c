@@ -199,8 +199,9 @@ fresh_memory(Member *member)
 	}
 	else
 	{
-		uint8_t *begin = shm->base + shm->layout.wal_buffer_bytes;
+		uint8_t *begin = shm->base;
 
+		memset(shm->wal_buffers, 0, LOG_BUFFER_BYTES);
 		/* The table of leases is large, and hardly used. */
 		memset(begin, 0, (size_t) ((uint8_t *) shm->leases - begin));
 		leases_clear(shm);

@@ -50,7 +50,6 @@ StaticAssert(PAGE_BYTES == SHM_FRAME_BYTES, "region frames");
 /* ---- what each region is for a backend, by the list, and where it is ---- */
 typedef enum Rights
 {
-	RIGHTS_NONE,
 	RIGHTS_READ,
 	RIGHTS_WRITE,
 	RIGHTS_OWN
@@ -93,8 +92,7 @@ layout_is_whole_pages_without_overlap(void **state)
 	for (int i = 0; i < count; i++)
 	{
 		assert_true((uintptr_t) regions[i].begin % page == 0);
-		/* The WAL buffers are seen in the first window, all else behind the second. */
-		if (i > 1)
+		if (i > 0)
 			assert_true(regions[i].begin >= regions[i - 1].begin + regions[i - 1].bytes);
 		/* [ipc-6]: behind what backends may write, nothing that they may not. */
 		writable_seen |= regions[i].rights >= RIGHTS_WRITE;
@@ -103,7 +101,7 @@ layout_is_whole_pages_without_overlap(void **state)
 		assert_int_equal(regions[i].begin[regions[i].bytes - 1], 0);
 	}
 	assert_true(regions[count - 1].begin + regions[count - 1].bytes <=
-				shm->base + shm->layout.wal_buffer_bytes + shm->total_bytes);
+				shm->base + shm->total_bytes);
 	for (uint32_t slot = 1; slot < shm->layout.slot_count; slot++)
 		assert_true((uint8_t *) shm->areas[slot] - (uint8_t *) shm->areas[slot - 1] >=
 					(ptrdiff_t) sizeof(BackendArea));
@@ -184,6 +182,28 @@ a_large_segment_costs_nothing_until_used(void **state)
 
 /* ---- a backend ---- */
 
+/* Counts this process's mappings of a memfd that have `flag` among their VmFlags. */
+static int
+count_mappings(const char *name, const char *flag)
+{
+	FILE *file = fopen("/proc/self/smaps", "r");
+	char line[1024];
+	bool has_name = false;
+	int count = 0;
+
+	assert_non_null(file);
+	while (fgets(line, sizeof(line), file) != NULL)
+	{
+		has_name |= strstr(line, name) != NULL;
+		if (strncmp(line, "VmFlags:", 8) != 0)
+			continue;
+		count += has_name && strstr(line, flag) != NULL;
+		has_name = false;
+	}
+	(void) fclose(file);
+	return count;
+}
+
 /* Run in a child: its exit status is the line of the first thing that is wrong, 0 if nothing is. */
 #define MUST(condition)                                                                            \
 	do                                                                                             \
@@ -218,19 +238,17 @@ child_tries_every_region(Shm *shm, int memfd)
 {
 	Region regions[64];
 	int count = regions_of(shm, regions);
-	uint8_t *file = shm->base + shm->layout.wal_buffer_bytes;
 
 	(void) memfd;
 	MUST(shm->wal_buffers == NULL);
-	for (uint64_t at = 0; at < 2 * shm->layout.wal_buffer_bytes; at += 4096)
-		MUST(read_faults(shm->base + at));
+	MUST(count_mappings("rusd-wal", "") == 0);
 	for (int i = 0; i < count; i++)
 	{
 		Region *region = &regions[i];
 		/* Each is one mapping: of a large one some hundred pages tell as much as all. */
 		uint64_t step = AlignUp(region->bytes / 512 + 1, 4096);
 
-		if (region->rights == RIGHTS_NONE || region->rights == RIGHTS_OWN)
+		if (region->rights == RIGHTS_OWN)
 			continue;
 		for (uint64_t at = 0; at < region->bytes; at += step)
 		{
@@ -247,7 +265,6 @@ child_tries_every_region(Shm *shm, int memfd)
 		MUST(write_faults(area) == (slot != SLOT));
 		MUST(write_faults(area + sizeof(BackendArea) - 1) == (slot != SLOT));
 	}
-	MUST(read_faults(file));
 }
 
 /* [ipc-1] */
@@ -314,32 +331,36 @@ dropping_page_tables_changes_no_right(void **state)
 	shm_destroy(shm);
 }
 
-/* Counts the mappings of the frames that the kernel has marked "no huge pages". */
-static int
-frames_without_huge_pages(void)
+/* It cannot undo this: "mw" marks a mapping that mprotect() may make writable. */
+static void
+a_sender_only_reads_the_wal_buffers(void **state)
 {
-	FILE *file = fopen("/proc/self/smaps", "r");
-	char line[1024];
-	bool is_frames = false;
-	int count = 0;
+	Shm *shm = fixture_shm(BACKENDS, true);
+	pid_t child;
+	int status;
 
-	assert_non_null(file);
-	while (fgets(line, sizeof(line), file) != NULL)
+	(void) state;
+	shm->wal_buffers[5] = 17;
+	assert_int_equal(count_mappings("rusd-wal", " mw"), 2);
+	assert_int_equal(count_mappings("rusd-wal", ""), 4);
+	child = fork();
+	if (child == 0)
 	{
-		is_frames |= strstr(line, "rusd-pages") != NULL;
-		if (strncmp(line, "VmFlags:", 8) != 0)
-			continue;
-		count += is_frames && strstr(line, " nh") != NULL;
-		is_frames = false;
+		MUST(shm_restrict_sender(shm, SLOT) == RUSD_OK);
+		MUST(shm->wal_buffers[5] == 17 && shm->wal_buffers[shm->layout.wal_buffer_bytes + 5] == 17);
+		MUST(write_faults(shm->wal_buffers));
+		MUST(count_mappings("rusd-wal", " mw") == 0);
+		_exit(0);
 	}
-	(void) fclose(file);
-	return count;
+	assert_int_equal(waitpid(child, &status, 0), child);
+	assert_int_equal(status, 0);
+	shm_destroy(shm);
 }
 
 static void
 frames_get_no_huge_pages(void **state)
 {
-	int before = frames_without_huge_pages();
+	int before = count_mappings("rusd-pages", " nh");
 	Shm *shm;
 
 	(void) state;
@@ -347,7 +368,7 @@ frames_get_no_huge_pages(void **state)
 		skip();
 	shm = fixture_shm(BACKENDS, true);
 	page_drop_tables(shm);
-	assert_int_equal(frames_without_huge_pages(), before + 2);
+	assert_int_equal(count_mappings("rusd-pages", " nh"), before + 2);
 	shm_destroy(shm);
 }
 
@@ -695,6 +716,7 @@ main(void)
 		cmocka_unit_test(several_areas_may_be_ones_own),
 		cmocka_unit_test(nothing_gives_the_rights_back),
 		cmocka_unit_test(dropping_page_tables_changes_no_right),
+		cmocka_unit_test(a_sender_only_reads_the_wal_buffers),
 		cmocka_unit_test(frames_get_no_huge_pages),
 		cmocka_unit_test(what_a_backend_writes_is_seen),
 		cmocka_unit_test(marks_of_all_slots_are_taken_once),

@@ -38,7 +38,6 @@
 /* What backends may do with a region. */
 typedef enum ShmAccess
 {
-	SHM_NONE,
 	SHM_READ,
 	SHM_WRITE,
 	SHM_OWN
@@ -52,22 +51,21 @@ typedef struct ShmRegion
 	uint64_t bytes;
 } ShmRegion;
 
-/* ==== the frames of the page cache ==== */
+/* ==== the frames and the WAL buffers ==== */
 
 /*
- * The frames have room for every page that the data file may have, but memory only for pages that
- * are written into them.  The applier gives that memory back when writes no longer need it.
+ * Both have memory only where they are in use.  The kernel does not release memory of a file with
+ * F_SEAL_FUTURE_WRITE, so unlike the regions each is an unsealed file.  Any process that can open
+ * such a file can write it, so none keeps it open.  The postmaster maps it for writing and for
+ * reading, and closes it before it forks.  A restricted process drops the first mapping.  It cannot
+ * make the second one writable, because that was made from a read-only descriptor.
  *
- * The kernel does not take memory back from a file with F_SEAL_FUTURE_WRITE.  All other regions are
- * in such a file, so the frames need another one, without that seal.  But whoever can open a file
- * without the seal can write it.  So no process keeps it open.  The postmaster maps it twice, for
- * writing and for reading only, and closes it before it forks.  A process that may not write the
- * frames gives up the first mapping.  Nobody can make the second mapping writable, because it was
- * made from a descriptor that could only read.
- *
- * Only /proc can give such a descriptor.  Without it there is no second mapping, and a process that
- * may not write the frames makes its own mapping read-only, which it could undo.
+ * Only /proc provides such a descriptor.  Without it there is no second mapping, and a restricted
+ * process makes the first one read-only, which it could undo.
  */
+
+/* The WAL buffers are mapped twice in a row, so that a batch that wraps around is contiguous. */
+#define WAL_REPEATS 2
 
 static uint64_t
 frames_bytes(const Shm *shm)
@@ -75,71 +73,94 @@ frames_bytes(const Shm *shm)
 	return shm->layout.frame_count * SHM_FRAME_BYTES;
 }
 
-static uint8_t *
-map_frames(const Shm *shm, int file, int rights)
+static uint64_t
+wal_mapping_bytes(const Shm *shm)
 {
-	uint8_t *frames =
-		file < 0 ? MAP_FAILED
-				 : mmap(NULL, frames_bytes(shm), rights, MAP_SHARED | MAP_NORESERVE, file, 0);
-
-	if (frames == MAP_FAILED)
-		return NULL;
-	/*
-	 * A host may give huge pages to all shared memory.  Then one frame would take 2 MiB, and could not
-	 * safely lose its memory alone (doc/design.md).  A kernel without huge pages refuses the call.
-	 */
-	(void) madvise(frames, frames_bytes(shm), MADV_NOHUGEPAGE);
-	return frames;
+	return WAL_REPEATS * shm->layout.wal_buffer_bytes;
 }
 
-/* `sealed` says that there will be processes that may only read the frames. */
-static Status
-frames_create(Shm *shm, bool sealed)
+static uint8_t *
+map_repeated(int file, uint64_t bytes, uint32_t repeats, int protection)
 {
-	int file = memfd_create("rusd-pages", MFD_CLOEXEC);
+	int flags = MAP_SHARED | MAP_NORESERVE;
+	uint8_t *base = mmap(NULL, repeats * bytes, protection, flags, file, 0);
+
+	if (base == MAP_FAILED)
+		return NULL;
+	for (uint32_t i = 1; i < repeats; i++)
+	{
+		if (mmap(base + i * bytes, bytes, protection, flags | MAP_FIXED, file, 0) != MAP_FAILED)
+			continue;
+		(void) munmap(base, repeats * bytes);
+		return NULL;
+	}
+	/*
+	 * A host may give huge pages to all shared memory, and a part of one cannot be released safely
+	 * (doc/design.md).  A kernel without huge pages refuses the call.
+	 */
+	(void) madvise(base, repeats * bytes, MADV_NOHUGEPAGE);
+	return base;
+}
+
+/* `readonly` is NULL if no process will be restricted. */
+static Status
+unsealed_create(const char *name, uint64_t bytes, uint32_t repeats, uint8_t **mapping,
+				uint8_t **readonly)
+{
+	int file = memfd_create(name, MFD_CLOEXEC);
 	int again = -1;
 
-	if (file >= 0 && ftruncate(file, (off_t) frames_bytes(shm)) == 0)
-		shm->frames = map_frames(shm, file, PROT_READ | PROT_WRITE);
-	if (shm->frames != NULL && sealed)
+	if (file >= 0 && ftruncate(file, (off_t) bytes) == 0)
+		*mapping = map_repeated(file, bytes, repeats, PROT_READ | PROT_WRITE);
+	if (*mapping != NULL && readonly != NULL)
 	{
 		char path[64];
 
-		/* Open the file once more, without the right to write. */
 		(void) snprintf(path, sizeof(path), "/proc/self/fd/%d", file);
 		again = open(path, O_RDONLY | O_CLOEXEC);
-		shm->frames_readonly = map_frames(shm, again, PROT_READ);
 	}
 	if (again >= 0)
+	{
+		*readonly = map_repeated(again, bytes, repeats, PROT_READ);
 		close(again);
+	}
 	if (file >= 0)
 		close(file);
-	return shm->frames == NULL || (again >= 0 && shm->frames_readonly == NULL) ? RUSD_NO_MEMORY
-																			   : RUSD_OK;
+	return *mapping == NULL || (again >= 0 && *readonly == NULL) ? RUSD_NO_MEMORY : RUSD_OK;
 }
 
 static void
-frames_destroy(Shm *shm)
+unsealed_unmap(uint8_t **mapping, uint8_t **readonly, uint64_t bytes)
 {
-	if (shm->frames != NULL)
-		(void) munmap(shm->frames, frames_bytes(shm));
-	if (shm->frames_readonly != NULL && shm->frames_readonly != shm->frames)
-		(void) munmap(shm->frames_readonly, frames_bytes(shm));
-	shm->frames = shm->frames_readonly = NULL;
+	if (*mapping != NULL)
+		Check(munmap(*mapping, bytes) == 0);
+	if (*readonly != NULL && *readonly != *mapping)
+		Check(munmap(*readonly, bytes) == 0);
+	*mapping = *readonly = NULL;
 }
 
-/* Gives up this process's right to write the frames. */
+/* Drops this process's write access. */
 static void
-frames_restrict(Shm *shm)
+unsealed_restrict(uint8_t **mapping, uint8_t **readonly, uint64_t bytes)
 {
-	if (shm->frames_readonly == NULL)
+	if (*readonly == NULL)
 	{
-		(void) mprotect(shm->frames, frames_bytes(shm), PROT_READ);
-		shm->frames_readonly = shm->frames;
+		Check(mprotect(*mapping, bytes, PROT_READ) == 0);
+		*readonly = *mapping;
 		return;
 	}
-	(void) munmap(shm->frames, frames_bytes(shm));
-	shm->frames = shm->frames_readonly;
+	Check(munmap(*mapping, bytes) == 0);
+	*mapping = *readonly;
+}
+
+void
+shm_wal_buffers_empty(Shm *shm, uint64_t position, uint64_t bytes)
+{
+	uint64_t size = shm->layout.wal_buffer_bytes;
+
+	Check((position | bytes) % shm_machine_page() == 0 && bytes <= size);
+	/* With --memory-mlock this fails, and the buffers keep their memory. */
+	(void) madvise(shm->wal_buffers + position % size, bytes, MADV_REMOVE);
 }
 
 bool
@@ -249,16 +270,8 @@ frames_are_full(const Shm *shm)
 /* ==== all regions ==== */
 
 /*
- * For the postmaster, tests and the simulator.  It is one memfd.  In the address space another
- * mapping of its beginning lies in front of it.  So the WAL buffers appear twice, one directly
- * after the other (W: wal_buffer_bytes):
- *
- * 		base						base + W					base + W + total
- * 		| memfd 0 .. W (again)		| memfd 0 .. total			|
- * 		| WAL buffers				| WAL buffers | control ... | areas
- *
- * The pages use no memory until they are written.  So a cache that is larger than what is used
- * costs only address space.  The frames are another memfd.
+ * The regions share one memfd.  Its pages take no memory until they are written, so a region that is
+ * larger than needed costs only address space.
  */
 
 uint64_t
@@ -357,37 +370,29 @@ shmem_seal(const Shm *shm)
 static Status
 map_segment(Shm *shm)
 {
-	uint64_t window = shm->layout.wal_buffer_bytes;
-	int flags = MAP_SHARED | MAP_FIXED | MAP_NORESERVE;
 	uint8_t *base;
 
 	shm->memfd = memfd_create("rusd", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 	if (shm->memfd < 0 || ftruncate(shm->memfd, (off_t) shm->total_bytes) != 0)
 		return RUSD_NO_MEMORY;
-	base = mmap(NULL, shm->total_bytes + window, PROT_NONE,
-				MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	base = mmap(NULL, shm->total_bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE,
+				shm->memfd, 0);
 	if (base == MAP_FAILED)
 		return RUSD_NO_MEMORY;
 	shm->base = base;
-	if (mmap(base, window, PROT_READ | PROT_WRITE, flags, shm->memfd, 0) == MAP_FAILED ||
-		mmap(base + window, shm->total_bytes, PROT_READ | PROT_WRITE, flags, shm->memfd, 0) ==
-			MAP_FAILED)
-		return RUSD_NO_MEMORY;
 	return RUSD_OK;
 }
 
 static Status
 point_at_regions(Shm *shm, const ShmRegion *regions)
 {
-	uint8_t *file = shm->base + shm->layout.wal_buffer_bytes;
 	const ShmRegion *region = regions;
 	uint64_t stride = shm_area_stride();
 
 #define RUSD_REGION(field, type, backends, owner, size, what)                                      \
-	shm->field = (type *) (void *) (file + region++->offset);
+	shm->field = (type *) (void *) (shm->base + region++->offset);
 #include "base/ipc/shmemlist.h"
 #undef RUSD_REGION
-	shm->wal_buffers = shm->base;
 
 	shm->areas = calloc(shm->layout.slot_count, sizeof(*shm->areas));
 	if (shm->areas == NULL)
@@ -418,7 +423,11 @@ shm_create(const ShmLayout *layout, bool sealed, Shm **result)
 
 	status = map_segment(shm);
 	if (status == RUSD_OK)
-		status = frames_create(shm, sealed);
+		status = unsealed_create("rusd-pages", frames_bytes(shm), 1, &shm->frames,
+								 sealed ? &shm->frames_readonly : NULL);
+	if (status == RUSD_OK)
+		status = unsealed_create("rusd-wal", layout->wal_buffer_bytes, WAL_REPEATS,
+								 &shm->wal_buffers, sealed ? &shm->wal_readonly : NULL);
 	if (status == RUSD_OK)
 		status = point_at_regions(shm, regions);
 	while (status == RUSD_OK && shm->incarnation == 0)
@@ -451,7 +460,8 @@ shm_contains(const Shm *shm, const void *address)
 {
 	uint64_t frames = shm->layout.frame_count * SHM_FRAME_BYTES;
 
-	return is_within(address, shm->base, shm->total_bytes + shm->layout.wal_buffer_bytes) ||
+	return is_within(address, shm->base, shm->total_bytes) ||
+		   is_within(address, shm->wal_buffers, wal_mapping_bytes(shm)) ||
 		   is_within(address, shm->frames, frames) ||
 		   is_within(address, shm->frames_readonly, frames);
 }
@@ -465,8 +475,7 @@ shm_rest_of_page(const void *address)
 bool
 shm_has_memory(const Shm *shm, const void *address)
 {
-	const uint8_t *file = shm->base + shm->layout.wal_buffer_bytes;
-	off_t offset = (const uint8_t *) address - file;
+	off_t offset = (const uint8_t *) address - shm->base;
 	off_t found;
 
 	if (shm->memfd < 0)
@@ -480,8 +489,9 @@ void
 shm_destroy(Shm *shm)
 {
 	if (shm->base != NULL)
-		munmap(shm->base, shm->total_bytes + shm->layout.wal_buffer_bytes);
-	frames_destroy(shm);
+		munmap(shm->base, shm->total_bytes);
+	unsealed_unmap(&shm->frames, &shm->frames_readonly, frames_bytes(shm));
+	unsealed_unmap(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
 	for (size_t set = 0; set < SHM_COPY_SETS; set++)
 		if (shm->page_copies[set] != NULL)
 			munmap(shm->page_copies[set], SHM_COPY_SET_BYTES);
@@ -498,34 +508,19 @@ shm_destroy(Shm *shm)
 /*
  * For backends, at their start.  The inherited mapping is writable, and mprotect() could be undone.
  * So everything that the backend may not write is mapped again, read-only, over the old mapping.
- * The file is sealed with F_SEAL_FUTURE_WRITE, so no process can make such a mapping writable.  The
- * WAL buffers are unmapped at both addresses where they appear.  Then the descriptor is
- * closed.  The backend could open the file again through /proc of another process.  But it could
- * neither write it nor map it for writing.
+ * The file is sealed with F_SEAL_FUTURE_WRITE, so no process can make such a mapping writable.  Then
+ * the descriptor is closed.  The backend could open the file again through /proc of another process.
+ * But it could neither write it nor map it for writing.
  *
  * One gap is left: mremap() stretches a writable mapping over what follows it in the file, and the
  * seals do not prevent that.  Therefore only pages that backends may write follow a backend's
  * writable pages.  The order of the regions in shmemlist.h makes sure of that [ipc-6].
  */
 
-/*
- * Replaces the log by an inaccessible mapping.  So no other memory gets these addresses, and a
- * stray pointer causes a fault.
- */
-static Status
-hide_log(Shm *shm, uint64_t visible)
-{
-	shm->wal_buffers = NULL;
-	if (mmap(shm->base, shm->layout.wal_buffer_bytes + visible, PROT_NONE,
-			 MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0) == MAP_FAILED)
-		return RUSD_NO_MEMORY;
-	return RUSD_OK;
-}
-
 static Status
 remap_readonly(Shm *shm, uint64_t begin, uint64_t end, Bytes *mapping)
 {
-	uint8_t *at = shm->base + shm->layout.wal_buffer_bytes + begin;
+	uint8_t *at = shm->base + begin;
 
 	if (begin == end)
 		return RUSD_OK;
@@ -534,18 +529,6 @@ remap_readonly(Shm *shm, uint64_t begin, uint64_t end, Bytes *mapping)
 		return RUSD_NO_MEMORY;
 	*mapping = (Bytes){at, end - begin};
 	return RUSD_OK;
-}
-
-/* The WAL buffers are mapped twice, at adjacent addresses.  Makes both mappings read-only. */
-static Status
-keep_log_readonly(Shm *shm, uint64_t visible)
-{
-	Bytes log;
-
-	if (mmap(shm->base, shm->layout.wal_buffer_bytes, PROT_READ,
-			 MAP_SHARED | MAP_FIXED | MAP_NORESERVE, shm->memfd, 0) == MAP_FAILED)
-		return RUSD_NO_MEMORY;
-	return remap_readonly(shm, 0, visible, &log);
 }
 
 /*
@@ -559,28 +542,26 @@ restrict_rights(Shm *shm, uint32_t slot, uint32_t count, bool keeps_log, int own
 {
 	ShmRegion regions[SHM_REGION_COUNT];
 	uint64_t stride = shm_area_stride();
-	uint64_t visible;  /* the first byte that backends may read */
-	uint64_t writable; /* the first byte of the regions that this process may write */
+	uint64_t writable = 0; /* the first byte of the regions that this process may write */
 	uint64_t own;
 	Status status;
 
 	Check(shm->memfd >= 0 && count > 0 && slot + count <= shm->layout.slot_count);
 	shm_regions(&shm->layout, regions);
-	Check(regions[0].backends == SHM_NONE && regions[1].backends == SHM_READ);
-	visible = regions[1].offset;
-	writable = regions[1].offset;
-	for (int i = 1; i < own_region && regions[i].backends == SHM_READ; i++)
+	for (int i = 0; i < own_region && regions[i].backends == SHM_READ; i++)
 		writable = regions[i + 1].offset;
 	own = regions[SHM_REGION_area_bytes].offset + slot * stride;
 
-	status = remap_readonly(shm, visible, writable, &shm->readonly[0]);
+	status = remap_readonly(shm, 0, writable, &shm->readonly[0]);
 	if (status == RUSD_OK)
 		status = remap_readonly(shm, regions[SHM_REGION_area_bytes].offset, own, &shm->readonly[1]);
 	if (status == RUSD_OK)
 		status = remap_readonly(shm, own + count * stride, shm->total_bytes, &shm->readonly[2]);
-	if (status == RUSD_OK)
-		status = keeps_log ? keep_log_readonly(shm, visible) : hide_log(shm, visible);
-	frames_restrict(shm);
+	if (keeps_log)
+		unsealed_restrict(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
+	else
+		unsealed_unmap(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
+	unsealed_restrict(&shm->frames, &shm->frames_readonly, frames_bytes(shm));
 	close(shm->memfd);
 	shm->memfd = -1;
 	return status;

@@ -122,6 +122,12 @@ typedef struct Shm
 	 * A second mapping of the memory of `frames`, which is only for reading.  NULL: there is none.
 	 */
 	uint8_t *frames_readonly;
+	/*
+	 * A ring that only raft writes.  The byte at position p is at [p % wal_buffer_bytes], and again
+	 * wal_buffer_bytes later.  NULL in a backend.
+	 */
+	uint8_t *wal_buffers;
+	uint8_t *wal_readonly; /* like frames_readonly */
 	/* So many frames share a kernel page, and get and lose their memory together: 1, 2 or 8. */
 	uint64_t frames_per_page;
 	/*
@@ -140,7 +146,7 @@ typedef struct Shm
 	uint32_t free_from;   /* for the postmaster: no backend's slot below it is free */
 	uint64_t incarnation; /* random, not 0; each shared memory has its own */
 	int memfd;            /* -1: there is none, or it was given up */
-	uint8_t *base;        /* begin of the mapping, which has total_bytes + wal_buffer_bytes */
+	uint8_t *base;        /* the mapping of the regions */
 	uint64_t total_bytes; /* size of the memfd */
 } Shm;
 
@@ -173,10 +179,7 @@ extern uint64_t shm_rest_of_page(const void *address);
  * without memory is full of zeros.  For the process that has made the shared memory.
  */
 extern bool shm_has_memory(const Shm *shm, const void *address);
-/*
- * Returns the size of the shared memory without the frames.  The kernel provides memory only for
- * what is written.
- */
+/* Returns the size of the regions.  The kernel provides memory only for what is written. */
 extern uint64_t shm_bytes(const ShmLayout *layout);
 
 /*
@@ -230,6 +233,8 @@ extern bool frames_are_full(const Shm *shm);
  * The part consists of whole kernel pages.  Returns false if the kernel has refused.
  */
 extern bool shm_frames_empty(Shm *shm, uint64_t offset, uint64_t bytes);
+/* The same for the part of the WAL buffers that begins at this WAL position. */
+extern void shm_wal_buffers_empty(Shm *shm, uint64_t position, uint64_t bytes);
 
 /* Are puts refused because the disk has no room for the log or the data? */
 extern bool shm_disk_is_full(const Shm *shm);

@@ -3,28 +3,22 @@
  *	  The regions of shared memory: RUSD_REGION(field of Shm, its type, rights of backends, owner,
  *	  bytes, what it is).
  *
- * Rights of backends: NONE: not mapped.  READ.  OWN: each may write its own part and read the
- * rest.  WRITE.  In the column of bytes, "layout" is a const ShmLayout *, and "slots" is its
- * slot_count.
+ * Rights of backends: READ.  OWN: each may write its own part and read the rest.  WRITE.  In the
+ * column of bytes, "layout" is a const ShmLayout *, and "slots" is its slot_count.
  *
  * Each region begins on a page of the machine.  The order is that in the memfd, and it matters.
- * The WAL buffers come first, because they are mapped twice.  Then come the regions that backends
- * may not write, and at the end those that they may write.  The reason is mremap(): it can stretch
+ * The regions that backends may write come last.  The reason is mremap(): it can stretch
  * a mapping over what follows it in the file, and the seals do not prevent that.  So only pages
  * that backends may write can follow a page that backends may write [ipc-6].
  *
- * The WAL buffers appear twice in the address space, one directly after the other, so that every
- * batch is in one piece.  The byte at position p lies at [p % wal_buffer_bytes].  The area of slot
- * i lies at i * shm_area_stride(); Shm.areas points there.
+ * The area of slot i lies at i * shm_area_stride(); Shm.areas points there.
  *
- * The frames, which hold the pages, are no region: see ipc/shmem.c.
+ * The frames and the WAL buffers are not regions: see ipc/shmem.c.
  *
  * No include guard: struct Shm, the layout and the table of rights are all made from this list.
  *
  * src/include/base/ipc/shmemlist.h
  */
-RUSD_REGION(wal_buffers, uint8_t, NONE, "raft", layout->wal_buffer_bytes,
-			"log that may not be on disk yet")
 RUSD_REGION(control, ShmControl, READ, "raft", sizeof(ShmControl), "role, term, leader, readiness")
 RUSD_REGION(positions, ShmPositions, READ,
 			"raft, walwriter, applier, pager, checkpointer, archiver", sizeof(ShmPositions),

@@ -645,6 +645,7 @@ run_raft(Member *member)
 	uint64_t sleep_ns;
 	Status status = consensus_step(member->consensus, &sleep_ns);
 
+	consensus_release_memory(member->consensus);
 	world_wake(member, PROC_RAFT, after(member, Min(sleep_ns, SIM_SECOND)));
 	return status;
 }

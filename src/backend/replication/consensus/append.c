@@ -182,6 +182,12 @@ append_mark(Consensus *c, bool at_once)
 	tell_core(c, wal->position);
 }
 
+void
+consensus_release_memory(Consensus *c)
+{
+	wal_release_buffers(&c->append.wal, c->now_ns);
+}
+
 /* ---- records -------------------------------------------------------------------------------- */
 
 /* Adds a record to the open batch.  Returns the place of its payload.  The caller has found room. */

@@ -171,6 +171,7 @@ raft_main(void)
 			stop_diverged();
 		if (consensus_is_finished(consensus))
 			exit(0);
+		consensus_release_memory(consensus);
 		latch_wait(my_latch, (int) Min((sleep_ns + NS_PER_MS - 1) / NS_PER_MS, 1000),
 				   WAIT_EVENT_RAFT_MAIN);
 	}

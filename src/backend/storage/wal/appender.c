@@ -21,6 +21,14 @@
 
 /* Bounds the segment header, the fragment header and the sector that a fragment leaves free. */
 #define FRAGMENT_OVERHEAD (WAL_HEADER_BYTES + 2 * WAL_SECTOR)
+/*
+ * At most so many bytes of the buffers are released per interval, which takes raft about 0.2 ms.  A
+ * WAL that grows faster keeps its buffers, because each released page must be faulted in again.
+ */
+#define RELEASE_BYTES_MAX (1024 * 1024)
+#define RELEASE_INTERVAL_NS UINT64_C(100000000)
+/* Less than this fraction of the buffers is not worth a system call. */
+#define RELEASE_MIN_DIVISOR 64
 
 void
 wal_appender_init(WalAppender *appender, Shm *shm, uint64_t position, uint32_t previous_crc)
@@ -29,6 +37,7 @@ wal_appender_init(WalAppender *appender, Shm *shm, uint64_t position, uint32_t p
 
 	*appender = (WalAppender){
 		.shm = shm, .position = position, .log_begin = position, .previous_crc = previous_crc};
+	appender->released = position - position % shm_machine_page();
 	appender->last_index = recovered->last_index;
 	appender->hard_state = recovered->hard_state;
 	appender->configuration = recovered->configuration;
@@ -418,4 +427,29 @@ wal_append_mark(WalAppender *appender, uint64_t commit_index, uint64_t commit_te
 	if (status == RUSD_OK)
 		(void) wal_batch_end(appender, commit_index, commit_term);
 	return status;
+}
+
+/* To readers, a released buffer is the same as an overwritten one [wal-2]. */
+void
+wal_release_buffers(WalAppender *appender, uint64_t now_ns)
+{
+	uint64_t size = appender->shm->layout.wal_buffer_bytes, page = shm_machine_page();
+	uint64_t growth = appender->position - appender->release_position;
+	uint64_t used_end = appender->position, end;
+
+	if (now_ns - appender->release_ns < RELEASE_INTERVAL_NS)
+		return;
+	appender->release_ns = now_ns;
+	appender->release_position = appender->position;
+	/* Even an open batch without records may have written a segment header. */
+	if (appender->batch_length > 0)
+		used_end = appender->batch_position + appender->batch_length;
+	/* Newer WAL has taken the buffers of the positions that are a whole ring behind. */
+	appender->released = Max(appender->released + size, AlignUp(used_end, page)) - size;
+	end = reusable_end(appender) / page * page;
+	if (growth > RELEASE_BYTES_MAX || end < appender->released + size / RELEASE_MIN_DIVISOR)
+		return;
+	end = Min(end, appender->released + RELEASE_BYTES_MAX);
+	shm_wal_buffers_empty(appender->shm, appender->released, end - appender->released);
+	appender->released = end;
 }

@@ -92,6 +92,8 @@ extern void consensus_destroy(Consensus *consensus);
  * end of the log.  The process may exit when consensus_is_finished() returns true.
  */
 extern Status consensus_step(Consensus *consensus, uint64_t *sleep_ns);
+/* Returns unused memory to the kernel.  Call it after each step. */
+extern void consensus_release_memory(Consensus *consensus);
 extern bool consensus_is_finished(const Consensus *consensus);
 
 does_not_return extern void raft_main(void);

@@ -52,6 +52,10 @@ typedef struct WalAppender
 	uint32_t keeps_bytes;
 	/* The end of the last batch, if that batch is an idle mark; otherwise 0. */
 	uint64_t marked;
+	/* For wal_release_buffers(): how far it has come, and `position` and the time at its last run. */
+	uint64_t released;
+	uint64_t release_position;
+	uint64_t release_ns;
 } WalAppender;
 
 /* `position` and `previous_crc` are log_end and previous_crc of shm->recovered. */
@@ -106,6 +110,8 @@ extern bool wal_must_switch(const WalAppender *appender);
  */
 extern bool wal_mark_is_due(const WalAppender *appender);
 extern Status wal_append_mark(WalAppender *appender, uint64_t commit_index, uint64_t commit_term);
+/* Returns the memory of some buffers that are no longer needed.  Call it in each iteration. */
+extern void wal_release_buffers(WalAppender *appender, uint64_t now_ns);
 
 /* ---- walwriter: write ---------------------------------------------------------------------------- */
 typedef struct WalWriter WalWriter;

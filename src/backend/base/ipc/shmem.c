@@ -66,6 +66,9 @@ typedef struct ShmRegion
 
 /* The WAL buffers are mapped twice in a row, so that a batch that wraps around is contiguous. */
 #define WAL_REPEATS 2
+/* The working set is 2 MiB, but at most this fraction of the shared buffers. */
+#define WORKING_SET_DIVISOR 16
+#define WORKING_SET_FRAMES 256
 
 static uint64_t
 frames_bytes(const Shm *shm)
@@ -244,12 +247,16 @@ frames_left(const Shm *shm)
 	return most - Min(most, frames_with_pages(shm));
 }
 
-uint64_t
-frames_kept(const Shm *shm)
+bool
+frames_exceed_working_set(const Shm *shm)
 {
-	uint64_t kept = atomic_load_explicit(&shm->positions->frames_kept, memory_order_relaxed);
+	/* Their memory can be released only after their neighbours' pages are evicted. */
+	uint64_t stranded =
+		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
 
-	return frames_are_limited(shm) ? Min(kept, frames_allowed(shm)) : UINT64_MAX;
+	return frames_are_limited(shm) &&
+		   frames_with_pages(shm) + stranded >
+			   Min(WORKING_SET_FRAMES, frames_allowed(shm) / WORKING_SET_DIVISOR);
 }
 
 bool

@@ -141,6 +141,9 @@ struct Applier
 	 */
 	uint64_t held_root;
 	uint64_t held_since_ns;
+	/* ShmPositions.frames_peak of the previous period, and when the current one began. */
+	uint64_t previous_peak;
+	uint64_t peak_since_ns;
 	bool told_many; /* the checkpointer was woken because many frames have memory */
 	/* A warning was logged that other members archive the log, and this one does not. */
 	bool warned_archive;

@@ -14,12 +14,17 @@
 
 #include "applier_int.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 
 #define SLOW_READ_NS UINT64_C(1000000000)
 /* The end of a replay uses ordinary batches, so the server log shows which one crashed the node. */
 #define REPLAY_TAIL_ENTRIES 5000
+/* At full speed a checkpoint takes less than this, so sustained writes never fault frames in again. */
+#define PEAK_PERIOD_NS UINT64_C(5000000000)
+/* The history reserves up to so many frames that are not in use yet [pagecache-15]. */
+#define SPARE_FRAMES 64
 
 bool
 replay_is_long(const Shm *shm, uint64_t applied_index)
@@ -61,6 +66,24 @@ end_slow_readers(Applier *applier)
 	}
 }
 
+/* Returns how many frames may keep their memory: the peak use of the last one to two periods. */
+static uint64_t
+frames_kept(Applier *applier)
+{
+	const Shm *shm = applier->shm;
+	_Atomic uint64_t *peak = &shm->positions->frames_peak;
+	uint64_t now = applier->clock->monotonic_ns(applier->clock);
+
+	if (!frames_are_limited(shm))
+		return UINT64_MAX;
+	if (now - applier->peak_since_ns >= PEAK_PERIOD_NS)
+	{
+		applier->previous_peak = atomic_exchange(peak, frames_with_pages(shm));
+		applier->peak_since_ns = now;
+	}
+	return Min(Max(applier->previous_peak, atomic_load(peak)) + SPARE_FRAMES, frames_allowed(shm));
+}
+
 bool
 memory_step(Applier *applier)
 {
@@ -75,5 +98,5 @@ memory_step(Applier *applier)
 	if (unlikely(frames_are_full(shm)) && store_make_room(applier->store, 0))
 		store_publish_counts(applier->store);
 	end_slow_readers(applier);
-	return frames_with_memory(shm) > frames_kept(shm) && store_give_back(applier->store);
+	return frames_with_memory(shm) > frames_kept(applier) && store_give_back(applier->store);
 }

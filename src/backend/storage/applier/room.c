@@ -135,7 +135,7 @@ room_make_room(Applier *applier)
 
 /*
  * Frees dead pages once after a checkpoint: if the disk is full, so that the checkpointer can shorten
- * the data file; and if writes need less memory than there is, so that the kernel gets it back.
+ * the data file; and if they may occupy many frames, so that the kernel gets their memory back.
  */
 static bool
 room_give_back(Applier *applier)
@@ -144,7 +144,7 @@ room_give_back(Applier *applier)
 	uint64_t durable = atomic_load_explicit(&shm->positions->durable_root, memory_order_acquire);
 
 	if (durable == applier->given_back ||
-		(!shm_disk_is_full(shm) && frames_with_memory(shm) <= frames_kept(shm)))
+		(!shm_disk_is_full(shm) && !frames_exceed_working_set(shm)))
 		return false;
 	applier->given_back = durable;
 	if (!store_make_room(applier->store, 0))

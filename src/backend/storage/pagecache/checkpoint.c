@@ -304,12 +304,8 @@ no_room(Checkpointer *checkpointer)
 Status
 checkpointer_step(Checkpointer *checkpointer)
 {
-	bool released;
-	Status status;
-
-	pace_update_frames_kept(checkpointer, checkpointer->clock->monotonic_ns(checkpointer->clock));
-	released = release_step(checkpointer);
-	status = turn(checkpointer);
+	bool released = release_step(checkpointer);
+	Status status = turn(checkpointer);
 
 	if (status == RUSD_NO_ROOM && no_room(checkpointer) != RUSD_OK)
 		return RUSD_IO;

@@ -53,9 +53,6 @@ typedef struct Holder
 	uint64_t root;
 } Holder;
 
-/* This part of the buffers keeps its memory even if nobody writes.  No page leaves while fewer frames are in use. */
-#define KEPT_LEAST_PART 16
-
 /* The state of release.c, which lets pages leave their frames. */
 typedef struct Release
 {
@@ -107,10 +104,6 @@ typedef struct DiskPace
 	/* Pages that were written, and the time that it took.  Both are halved from time to time. */
 	uint64_t written;
 	uint64_t written_ns;
-	/* Pages that were taken in the last period, and what pages_taken was when this one began. */
-	uint64_t last_taken;
-	uint64_t taken;
-	uint64_t period_ns; /* when this period began */
 } DiskPace;
 
 struct Checkpointer
@@ -202,8 +195,6 @@ extern bool pace_is_due(const Checkpointer *checkpointer, uint64_t now);
 extern uint64_t pace_batch_bytes(const Checkpointer *checkpointer);
 /* Notes that writing so many pages took so long, and tells others how fast it goes. */
 extern void pace_record_write(Checkpointer *checkpointer, uint64_t pages, uint64_t took_ns);
-/* Tells how many frames should stay warm. */
-extern void pace_update_frames_kept(Checkpointer *checkpointer, uint64_t now);
 
 /* ---- newpages.c: one step each of the phases COUNT, WRITE and SYNC ---- */
 extern Status newpages_count(Checkpointer *checkpointer);

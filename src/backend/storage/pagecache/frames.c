@@ -257,6 +257,7 @@ void
 pool_allocate_frame(FramePool *pool, uint64_t page, bool together)
 {
 	_Atomic uint32_t *mapping = &pool->shm->page_frames[page];
+	_Atomic uint64_t *peak = &pool->shm->positions->frames_peak;
 	uint64_t frame;
 
 	if (atomic_load_explicit(mapping, memory_order_relaxed) != 0)
@@ -273,6 +274,8 @@ pool_allocate_frame(FramePool *pool, uint64_t page, bool together)
 	if (frame_state(pool->shm, frame) == FRAME_COLD)
 		warm_kernel_page(pool, frame);
 	pool->in_use++;
+	if (pool->in_use > atomic_load_explicit(peak, memory_order_relaxed))
+		atomic_store_explicit(peak, pool->in_use, memory_order_relaxed);
 	pool->pages_end = Max(pool->pages_end, page + 1);
 	set_use(pool, frame, FRAME_IN_USE);
 	atomic_store_explicit(mapping, (uint32_t) frame + 1, memory_order_relaxed);

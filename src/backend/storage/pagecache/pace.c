@@ -33,12 +33,6 @@
 #define EARLY_START_DIVISOR 16
 /* The write speed is averaged over the last one to two seconds of writing. */
 #define SPEED_WINDOW_NS UINT64_C(1000000000)
-/*
- * Frames keep their memory up to KEPT_FACTOR times the pages allocated within PERIOD_NS.  A page
- * that a put replaces is reusable only after the next checkpoint, which may be a minute away.
- */
-#define PERIOD_NS UINT64_C(30000000000)
-#define KEPT_FACTOR 4
 /* The time between two checkpoints while most of the data file is free. */
 #define SHRINK_INTERVAL_NS UINT64_C(10000000000)
 
@@ -196,25 +190,4 @@ pace_record_write(Checkpointer *checkpointer, uint64_t pages, uint64_t elapsed_n
 		atomic_store_explicit(&checkpointer->shm->positions->write_speed,
 							  Max(pace->written * UINT64_C(1000000000) / pace->written_ns, 1),
 							  memory_order_relaxed);
-}
-
-void
-pace_update_frames_kept(Checkpointer *checkpointer, uint64_t now)
-{
-	const Shm *shm = checkpointer->shm;
-	DiskPace *pace = &checkpointer->pace;
-	uint64_t taken = atomic_load_explicit(&shm->positions->pages_taken, memory_order_relaxed);
-
-	/* The counter restarts when a snapshot is installed. */
-	pace->taken = Min(pace->taken, taken);
-	if (now - pace->period_ns >= PERIOD_NS)
-	{
-		pace->last_taken = taken - pace->taken;
-		pace->taken = taken;
-		pace->period_ns = now;
-	}
-	atomic_store_explicit(&shm->positions->frames_kept,
-						  Max(KEPT_FACTOR * Max(pace->last_taken, taken - pace->taken),
-							  frames_allowed(shm) / KEPT_LEAST_PART),
-						  memory_order_relaxed);
 }

@@ -49,8 +49,6 @@
  * that take more than a second (applier/memory.c).
  */
 #define STUCK_READER_TIMEOUT_NS UINT64_C(3000000000)
-/* This fraction of the frames with memory should be free for new pages. */
-#define WARM_DIVISOR 16
 /*
  * A round scans all pages, so unless frames are short it waits until this fraction was rewritten.
  */
@@ -443,11 +441,15 @@ is_due(Checkpointer *checkpointer, uint64_t now)
 	bool is_worthwhile =
 		frames_are_many(checkpointer->shm) ||
 		pages_written(checkpointer) - release->written >= pages_end(checkpointer) / WRITTEN_DIVISOR;
+	/* Pages that readers hold become evictable without a write. */
+	bool may_find =
+		!nothing_is_left(checkpointer) || frames_are_many(checkpointer->shm) ||
+		atomic_load_explicit(&checkpointer->shm->positions->frames_held, memory_order_relaxed) > 0;
 
 	if (is_unpinned)
 		release->slow = (Holder){0};
 	return is_unpinned || (is_worthwhile && !nothing_is_left(checkpointer)) ||
-		   now - release->round_ns >= ROUND_NS || release->end > 0;
+		   (may_find && now - release->round_ns >= ROUND_NS) || release->end > 0;
 }
 
 static uint64_t
@@ -461,25 +463,17 @@ reader_timeout(const Checkpointer *checkpointer)
 }
 
 /*
- * Pages are evicted if frames are short, or if writes have needed much less memory for a while.
- * They are also evicted before sustained writes take more memory from the kernel, because the OS
- * page cache has them too.  That is skipped if disk space is short: a failed checkpoint can release
- * only the blocks of pages that are still resident.
+ * The OS page cache has the written pages too, so they are evicted unless few frames are in use.
+ * While disk space is short they stay as long as possible: a failed checkpoint can release only the
+ * blocks of pages that are still resident.
  */
 static bool
 needs_eviction(const Checkpointer *checkpointer)
 {
 	const Shm *shm = checkpointer->shm;
-	uint64_t needed = frames_with_pages(shm);
-	uint64_t filled = frames_with_memory(shm);
-	/* Their memory can be released only after their neighbours' pages are evicted. */
-	uint64_t stranded =
-		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
-	uint64_t threshold = Max(filled - filled / WARM_DIVISOR, frames_allowed(shm) / KEPT_LEAST_PART);
 
-	return frames_are_many(shm) || needed + stranded > frames_kept(shm) ||
-		   (needed > threshold && frames_are_limited(shm) && !shm_disk_is_full(shm) &&
-			checkpointer->failures == 0);
+	return frames_are_many(shm) || (frames_exceed_working_set(shm) && !shm_disk_is_full(shm) &&
+									checkpointer->failures == 0);
 }
 
 bool

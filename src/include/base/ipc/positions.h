@@ -114,6 +114,8 @@ typedef struct ShmPositions
 	_Atomic uint64_t frames_stranded;
 	/* Written by the applier.  Less frames_vacated, this is the number of frames that pages need. */
 	_Atomic uint64_t frames_given;
+	/* Written by the applier.  The most frames in use since applier/memory.c has reset this. */
+	_Atomic uint64_t frames_peak;
 	/*
 	 * Written by the applier.  The number of pages that the next checkpoint will have to write, and
 	 * the last one that was begun does not.
@@ -148,8 +150,6 @@ typedef struct ShmPositions
 	_Atomic uint64_t frames_held;
 	/* The length of the data file. */
 	_Atomic uint64_t file_bytes;
-	/* How many frames should keep memory even if nobody uses them, because writes will need them. */
-	_Atomic uint64_t frames_kept;
 } ShmPositions;
 
 /* The commit position: the larger of the two that raft and walwriter publish. */

@@ -219,11 +219,8 @@ extern bool frames_are_limited(const Shm *shm);
 extern uint64_t frames_most(const Shm *shm);
 /* Returns how many more frames may hold pages until frames_are_full() returns true. */
 extern uint64_t frames_left(const Shm *shm);
-/*
- * Returns how many frames should keep their memory, even if nobody uses them, because writes will soon
- * need them.  Memory beyond that is given back.
- */
-extern uint64_t frames_kept(const Shm *shm);
+/* Do pages occupy more than the few frames that a member keeps in any case? */
+extern bool frames_exceed_working_set(const Shm *shm);
 /* Is less than this part of the frames left? */
 #define FRAMES_RESERVE 4
 extern bool frames_are_many(const Shm *shm);

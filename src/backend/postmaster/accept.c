@@ -25,6 +25,7 @@
 #include "base/activity/metrics.h"
 #include "base/port/clock.h"
 #include "base/utils/log.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 
@@ -481,6 +482,8 @@ room_for_clients(uint64_t now_ns)
 	static uint64_t told_ns;
 	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_available(now_ns);
 
+	if (node.state == NODE_RUN && memory_limit_delays_clients(node.shm, now_ns))
+		room = 0;
 	if (clients_waiting() <= room)
 		return room;
 	backlog_until_ns = now_ns + STANDING_NS;

@@ -204,10 +204,8 @@ frames_allowed(const Shm *shm)
 {
 	uint64_t allowed = atomic_load_explicit(&shm->requests->buffers_allowed, memory_order_relaxed);
 	uint64_t replay = atomic_load_explicit(&shm->requests->replay_buffers, memory_order_relaxed);
-	uint64_t buffers = shm->layout.buffer_count;
+	uint64_t buffers = allowed != 0 ? allowed : shm->layout.buffer_count;
 
-	if (allowed != 0)
-		buffers = Min(buffers, allowed);
 	return unlikely(replay != 0) ? Min(buffers, replay) : buffers;
 }
 

@@ -1,9 +1,13 @@
 /*
  * memorylimit.c
- *	  Shrinks the shared buffers when the node has less memory than it was sized for.
+ *	  Resizes the shared buffers to the memory that is available now.
  *
- * This file only lowers frames_allowed().  Checkpoints, eviction and write backpressure then act as
+ * This file only changes frames_allowed().  Checkpoints, eviction and write backpressure then act as
  * they do whenever the buffers are full.
+ *
+ * The buffers borrow half of the memory of unused connection slots.  Returning it takes a checkpoint,
+ * and the other half serves the clients that connect meanwhile.  Request memory is not borrowed: a
+ * burst can claim all of it at once, and would then wait for the disk.
  *
  * The checkpointer reads the limit, because it has no sandbox, and unlike the postmaster it may
  * block, for example on LXCFS.
@@ -39,6 +43,9 @@
 #define TOLERANCE_DIVISOR 64
 /* The default of a node with 256 MiB.  Half of them are reserved, so a replay fills about 16 MiB. */
 #define SMALL_BUFFERS (32 * 1024 * 1024 / SHM_FRAME_BYTES)
+#define LOAN_DIVISOR 2
+/* A full or hung disk must not lock clients out, so they wait at most this long for a loan. */
+#define LOAN_WAIT_NS UINT64_C(10000000000)
 
 /* The postmaster's state, which each new checkpointer inherits. */
 static struct
@@ -54,6 +61,12 @@ static bool
 exceeds(uint64_t bytes, uint64_t other)
 {
 	return bytes > other + other / TOLERANCE_DIVISOR;
+}
+
+static uint64_t
+unused_frames(const Shm *shm)
+{
+	return sizing_unused_frames(&shm->layout, atomic_load(&shm->requests->slots_live));
 }
 
 /* ---- checkpointer ---- */
@@ -72,13 +85,17 @@ static void
 apply_limit(Shm *shm, uint64_t limit, bool has_changed)
 {
 	ShmLayout layout = shm->layout;
+	uint64_t loan = 0;
 
 	layout.buffer_count = sizing_buffers_within(&layout, limit);
 	if (kills.buffers != 0 && !exceeds(limit, kills.limit))
 		layout.buffer_count = Min(layout.buffer_count, kills.buffers);
-	atomic_store(&shm->requests->buffers_allowed, layout.buffer_count);
+	else if (!exceeds(sizing_memory(), limit))
+		loan = Min(unused_frames(shm) / LOAN_DIVISOR, layout.loan_count);
+	atomic_store(&shm->requests->buffers_allowed, layout.buffer_count + loan);
 	/* Only the applier can return the memory of free frames. */
-	latch_set(&shm->latches[PROC_APPLIER]);
+	if (has_changed || frames_with_memory(shm) > frames_allowed(shm))
+		latch_set(&shm->latches[PROC_APPLIER]);
 	if (!has_changed)
 		return;
 	log_info("the memory limit has changed", LOG_UNSIGNED("memory-bytes", limit),
@@ -104,8 +121,6 @@ memory_limit_follow(Shm *shm)
 	interval_ns = Min(Max(cpu_ns * CPU_DIVISOR, READ_INTERVAL_NS), READ_INTERVAL_MAX_NS);
 	read_ns = now_ns;
 	has_changed = exceeds(limit, previous) || exceeds(previous, limit);
-	if (!has_changed && applied_limit != 0)
-		return;
 	applied_limit = has_changed ? limit : previous;
 	apply_limit(shm, applied_limit, has_changed);
 }
@@ -135,7 +150,8 @@ memory_limit_begin(void)
 void
 memory_limit_note_kill(const Shm *shm)
 {
-	uint64_t filled = Min(frames_with_memory(shm), shm->layout.buffer_count);
+	uint64_t filled =
+		Min(frames_with_memory(shm), shm->layout.buffer_count + shm->layout.loan_count);
 
 	kills.is_pending = true;
 	/* Otherwise the same load would fill the buffers, and cause the next kill. */
@@ -149,10 +165,23 @@ memory_limit_note_kill(const Shm *shm)
 			 LOG_UNSIGNED("max-bytes", kills.buffers * SHM_FRAME_BYTES));
 }
 
+bool
+memory_limit_delays_clients(const Shm *shm, uint64_t now_ns)
+{
+	static uint64_t since_ns;
+
+	if (shm->layout.loan_count == 0 ||
+		frames_with_memory(shm) <= shm->layout.buffer_count + unused_frames(shm))
+		since_ns = 0;
+	else if (since_ns == 0)
+		since_ns = now_ns;
+	return since_ns != 0 && now_ns - since_ns < LOAN_WAIT_NS;
+}
+
 void
 memory_limit_prepare_replay(Shm *shm)
 {
-	if (kills.is_pending && shm->layout.buffer_count > SMALL_BUFFERS)
+	if (kills.is_pending && shm->layout.buffer_count + shm->layout.loan_count > SMALL_BUFFERS)
 	{
 		atomic_store(&shm->requests->replay_buffers, SMALL_BUFFERS);
 		log_info("replaying the WAL with fewer shared buffers, because a process was killed",

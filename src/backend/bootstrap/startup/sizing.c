@@ -369,6 +369,26 @@ bound_bytes(const ShmLayout *layout)
 		   WITH_RESERVES(layout->connection_limit) * connection_bytes();
 }
 
+uint64_t
+sizing_unused_frames(const ShmLayout *layout, uint64_t slots_in_use)
+{
+	uint64_t slots = WITH_RESERVES(layout->connection_limit);
+	uint64_t unused = (slots - Min(slots, slots_in_use)) * connection_bytes();
+	/* Flags can promise memory that does not exist. */
+	uint64_t excess = Max(bound_bytes(layout), sizing_memory()) - sizing_memory();
+
+	return (unused - Min(unused, excess)) / (PAGE_BYTES + TABLES_FOR_BUFFER);
+}
+
+/* Default buffers may grow to the size that they would have with unlimited memory. */
+static uint64_t
+loan_frames_max(const ShmLayout *layout)
+{
+	uint64_t useful = Min(data_bytes_most() / PAGE_BYTES, layout->frame_count) / 2;
+
+	return sizing_buffers_are_explicit() ? 0 : useful - Min(useful, layout->buffer_count);
+}
+
 /* Applies the flags, or defaults that fit into memory.  Returns the number of backend slots. */
 static uint32_t
 sizing_connections(ShmLayout *layout)
@@ -438,7 +458,10 @@ sizing_layout(ShmLayout *layout)
 						 layout->archiver_slots + layout->reconciler_slots +
 						 layout->collector_slots;
 	size_segments(layout);
-	return rlimits_fit(layout, frames_min());
+	if (!rlimits_fit(layout, frames_min()))
+		return false;
+	layout->loan_count = loan_frames_max(layout);
+	return true;
 }
 
 void

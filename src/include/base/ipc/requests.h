@@ -107,7 +107,7 @@ typedef struct ShmRequests
 	_Atomic uint32_t room_wanted;
 	/* The reason why the checkpointer cannot free frames that take up much memory (FramesStuck). */
 	_Atomic uint32_t frames_stuck;
-	/* Written by the checkpointer.  The buffers that fit the current memory limit; 0: all. */
+	/* Written by the checkpointer.  The buffers that fit into memory now; 0: buffer_count. */
 	_Atomic uint64_t buffers_allowed;
 	/* The buffers for a replay after a kill; 0: all.  Set at startup, cleared by the applier. */
 	_Atomic uint64_t replay_buffers;

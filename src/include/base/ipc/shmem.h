@@ -92,6 +92,8 @@ typedef struct ShmLayout
 	uint64_t buffer_count;
 	/* How many of the buffer_count frames are reserved for the entry that the applier applies. */
 	uint64_t entry_count;
+	/* The most frames that the buffers may borrow from unused connection slots. */
+	uint64_t loan_count;
 	/*
 	 * Roughly how many pages of the data file fit into the kernel's file cache.  If the file has
 	 * more, the kernel reads some of them from the disk again, so the pager checks them again.  0:
@@ -198,7 +200,7 @@ extern Status shm_restrict_collector(Shm *shm, uint32_t slot);
 
 /*
  * The current size of the shared buffers, and the part of it that is reserved for one entry.  They
- * are buffer_count and entry_count, unless memory has become short (startup/memorylimit.h).
+ * are buffer_count and entry_count, unless memory is short or borrowed (startup/memorylimit.h).
  */
 extern uint64_t frames_allowed(const Shm *shm);
 extern uint64_t frames_reserved(const Shm *shm);

@@ -1,6 +1,6 @@
 /*
  * memorylimit.h
- *	  Shrinks the shared buffers when the node has less memory than it was sized for.
+ *	  Resizes the shared buffers to the memory that is available now.
  *
  * src/include/bootstrap/startup/memorylimit.h
  */
@@ -20,5 +20,7 @@ extern uint64_t memory_limit_begin(void);
 extern void memory_limit_note_kill(const Shm *shm);
 /* Call it for each new shared memory.  After a kill, it limits the buffers of the replay. */
 extern void memory_limit_prepare_replay(Shm *shm);
+/* Must new connections wait until the buffers have returned memory that they borrowed? */
+extern bool memory_limit_delays_clients(const Shm *shm, uint64_t now_ns);
 
 #endif /* STARTUP_MEMORYLIMIT_H */

@@ -44,5 +44,7 @@ extern uint64_t sizing_memory(void);
 extern bool sizing_buffers_are_explicit(void);
 /* Returns how many of the layout's buffers a node with this memory limit may use. */
 extern uint64_t sizing_buffers_within(const ShmLayout *layout, uint64_t memory);
+/* Returns how many frames fit into the memory of the connection slots that are not in use. */
+extern uint64_t sizing_unused_frames(const ShmLayout *layout, uint64_t slots_in_use);
 
 #endif /* STARTUP_SIZING_H */

@@ -414,7 +414,8 @@ begin_job(Store *store)
 	compaction->cut.oldest = 0;
 	if (compaction->hashing)
 	{
-		uint64_t buffers = frames_allowed(store->shm) * SHM_FRAME_BYTES;
+		uint64_t buffers =
+			Min(frames_allowed(store->shm), store->shm->layout.buffer_count) * SHM_FRAME_BYTES;
 
 		hash_job_begin(&compaction->hash, store->layout.links, job->revision, job->previous, true);
 		/* Each walk over the keys reads all of them. */

@@ -77,6 +77,44 @@ a_leader_that_does_not_get_on_hands_over(void **state)
 	end_net(net);
 }
 
+/* Returns with the leader's disk still paused, after the others have worked for `head_start` ticks. */
+static void
+pause_all_disks(Net *net, Backend *backend, uint32_t head_start)
+{
+	Node *leads = leader(net);
+
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		net->nodes[i].disk_stands = true;
+	(void) propose(backend, 10);
+	ticks(net, 8 * ELECTION);
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		net->nodes[i].disk_stands = &net->nodes[i] == leads;
+	for (uint32_t i = 0; i < head_start; i++)
+	{
+		(void) propose(backend, 10);
+		ticks(net, 1);
+	}
+}
+
+/* [raft-26] */
+static void
+a_pause_of_all_disks_does_not_count_against_the_leader(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+	Backend backend = begin_backend(leads);
+
+	(void) state;
+	pause_all_disks(net, &backend, ELECTION);
+	leads->disk_stands = false;
+	ticks(net, 4 * ELECTION);
+	assert_ptr_equal(leader(net), leads);
+	pause_all_disks(net, &backend, ELECTION);
+	ticks(net, 2 * ELECTION);
+	assert_ptr_not_equal(leader(net), leads);
+	end_net(net);
+}
+
 /*
  * [consensus-12] The applier may need long for one entry, or may wait for many pages, one after the
  * other.
@@ -560,6 +598,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_leader_that_does_not_get_on_hands_over),
+		cmocka_unit_test(a_pause_of_all_disks_does_not_count_against_the_leader),
 		cmocka_unit_test(who_gets_on_slowly_is_not_ill),
 		cmocka_unit_test(a_stalled_postmaster_ends_leadership_but_a_slow_one_does_not),
 		cmocka_unit_test(a_pause_is_no_illness),

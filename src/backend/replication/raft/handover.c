@@ -195,6 +195,21 @@ others_can_elect(const Raft *raft, uint64_t fit)
 	return is_connected && votes >= raft_majority(raft);
 }
 
+/* After a pause of all disks, the first to resume are not better: only the wait since then counts. */
+static void
+note_shared_stalls(Raft *raft, bool is_stalled)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		RaftProgress *progress = &raft->progress[i];
+
+		if (!is_stalled)
+			progress->shared_stall_ticks = 0;
+		else if (progress->health.flush_ticks > raft->stall_ticks / 2)
+			progress->shared_stall_ticks = raft->stall_ticks;
+	}
+}
+
 /*
  * An idle disk proves nothing, so a successor must have flushed an entry that still waits here.  It
  * cannot get one while the WAL is full.
@@ -208,8 +223,10 @@ others_have_better_disks(const Raft *raft, bool is_wal_full)
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
 		const RaftProgress *progress = &raft->progress[i];
+		uint32_t waited = raft->stall_ticks - progress->shared_stall_ticks;
 
-		if (progress->health.flush_ticks > raft->stall_ticks / RAFT_FLUSH_SPREAD)
+		if (waited < raft->options.ill_ticks ||
+			progress->health.flush_ticks > waited / RAFT_FLUSH_SPREAD)
 			continue;
 		faster |= UINT64_C(1) << i;
 		is_proven |= could_lead(raft, progress) && progress->match > raft_last_durable(raft);
@@ -233,6 +250,7 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 {
 	bool is_stalled = raft->options.ill_ticks != 0 && raft->stall_ticks >= raft->options.ill_ticks;
 
+	note_shared_stalls(raft, is_stalled);
 	transfer_tick(raft, update);
 	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
 		return;

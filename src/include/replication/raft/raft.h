@@ -395,6 +395,8 @@ typedef struct RaftProgress
 	uint32_t silent_ticks; /* ticks since the last message of the member */
 	uint32_t waited_ticks; /* ticks since the oldest message without an answer */
 	uint32_t probed_ticks; /* ticks since the last loss probe */
+	/* The leader's stall_ticks when this member's disk was last seen to be stalled too. */
+	uint32_t shared_stall_ticks;
 	RaftHealth health;
 	bool waits; /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;

@@ -104,7 +104,8 @@ extern void sim_violation(World *world, const Member *member, const char *checke
 extern void trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace);
 extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options);
 extern void trace_print_repairs(const uint64_t sums[SIM_EVENT_COUNT]);
-extern void trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT]);
+extern void trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT],
+							   const uint64_t seeds[SIM_EVENT_COUNT]);
 
 /* ---- the logs, watched: logcheck.c ---------------------------------------------------------- */
 /* A replicated record as a member appended it. */

@@ -52,7 +52,8 @@ typedef struct Worker
 	uint64_t steps;
 	uint64_t commits;
 	uint64_t counts[SIM_EVENT_COUNT];
-	uint64_t failing[CUT_DOWN_MAX]; /* the first seeds that failed */
+	uint64_t examples[SIM_EVENT_COUNT]; /* the last seed with each event */
+	uint64_t failing[CUT_DOWN_MAX];     /* the first seeds that failed */
 } Worker;
 
 typedef struct Range
@@ -101,6 +102,9 @@ run_seed(World *world, const SimOptions *options, Worker *worker)
 	worker->commits += world->history->check.count;
 	worker->hash += world->trace.hash;
 	trace_add_counts(worker->counts, &world->trace);
+	for (int kind = 0; kind < SIM_EVENT_COUNT; kind++)
+		if (world->trace.counts[kind] > 0)
+			worker->examples[kind] = options->seed;
 	return !world->failed;
 }
 
@@ -314,7 +318,10 @@ add_up(const Range *range)
 		sum->steps += worker->steps;
 		sum->commits += worker->commits;
 		for (int kind = 0; kind < SIM_EVENT_COUNT; kind++)
+		{
 			sum->counts[kind] += worker->counts[kind];
+			sum->examples[kind] = Max(sum->examples[kind], worker->examples[kind]);
+		}
 	}
 }
 
@@ -338,7 +345,7 @@ run_range(Range *range)
 		cut_down_failures(range);
 	add_up(range);
 	if (range->counts)
-		trace_print_counts(sum->counts);
+		trace_print_counts(sum->counts, sum->examples);
 	if (range->seeds >= COMPLETE_SEEDS && range->fault == NULL)
 		missing = trace_missing(sum->counts, &range->options);
 	if (range->options.is_repairs)

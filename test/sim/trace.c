@@ -177,10 +177,10 @@ trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options)
 }
 
 void
-trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT])
+trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT], const uint64_t seeds[SIM_EVENT_COUNT])
 {
 	for (int i = 0; i < SIM_EVENT_COUNT; i++)
-		printf("# %-20s %12" PRIu64 "\n", kinds[i].name, sums[i]);
+		printf("# %-20s %12" PRIu64 " %12" PRIu64 "\n", kinds[i].name, sums[i], seeds[i]);
 }
 
 void

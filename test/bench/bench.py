@@ -56,7 +56,7 @@ import watching
 PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
-         "recover": recovering.recovering,
+         "recover": recovering.recovering, "idle-plane": nodes.idle_plane,
          "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "scrubbing": scrubbing.scrubbing,
          "uploads": uploads.uploads,
          "slow": memory.slow, "idle": memory.idle,

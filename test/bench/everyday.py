@@ -54,7 +54,7 @@ HEAVY = Load("Pod updates, 64 clients", 0.28, "pods", True, clients=64)
 IDLE = Load("Idle, per second", 0.25)
 LOADS = (Load("200 lease updates/s", 0.35, "leases", True, rate=200), Load("100 pod updates/s", 0.33, "pods", True, rate=100),
          Load("200 gets/s", 0.28, "pods", rate=200), IDLE, HEAVY)
-CPU, SWITCHES, P99, MEMORY, DISK = COLUMNS = ("CPU time (µs)", "Context switches", "p99 (ms)", "Memory (MB)", "Disk writes (kB)")
+CPU, SWITCHES, P99, MEMORY, WORKING_SET, DISK = COLUMNS = ("CPU time (µs)", "Context switches", "p99 (ms)", "Memory (MB)", "Working set (MB)", "Disk writes (kB)")
 
 
 def objects(count: int) -> dict[str, list[dict[str, str]]]:
@@ -142,13 +142,14 @@ class Subject:
         cpu = self.group.cpu_seconds() - cpu
         switched = sum(count - switches.get(thread, 0) for thread, count in self.switches().items())
         memory, _ = self.group.unreclaimable()
+        working_set = self.group.working_set()
         if load.writes:
             cpu += self.finish_writes()
             check(all(now > then for now, then in zip(self.metric(COMPACTED), compacted)), "a member has compacted nothing")
         written = written_to(self.members[0].data) - written
         count = seconds if load is IDLE else result["requests"]
         return {CPU: cpu * 1e6 / count, SWITCHES: switched / count, **({} if load is IDLE else {P99: result["p99_ms"]}),
-                MEMORY: memory / 1e6, DISK: written / 1e3 / count}
+                MEMORY: memory / 1e6, WORKING_SET: working_set / 1e6, DISK: written / 1e3 / count}
 
 
 @contextmanager
@@ -175,7 +176,7 @@ def started(program: str, client_program: str, rusd_flags: list[str]) -> Iterato
 def rows(load: Load, ours: list[dict[str, float]], theirs: list[dict[str, float]]) -> Iterator[Row]:
     for column in ours[0]:
         medians = (statistics.median(run[column] for run in runs) for runs in (ours, theirs))
-        yield beside("%s: %s" % (load.title, column), *medians, most={CPU: load.cpu_goal, SWITCHES: None}.get(column, 1))
+        yield beside("%s: %s" % (load.title, column), *medians, most={CPU: load.cpu_goal, SWITCHES: None, MEMORY: 0.8 if load is HEAVY else 0.5}.get(column, 1))
 
 
 def everyday(args: argparse.Namespace, scale: int = 1) -> Iterator[Row]:

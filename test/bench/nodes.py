@@ -11,13 +11,16 @@ import argparse
 import http.client
 import json
 import os
+import statistics
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import common                          # noqa: F401 - where node.py is
+from group import Group, Grouped
 from node import Node, check
 from table import Row, beside
 
@@ -29,6 +32,7 @@ PERIOD = 10.0                   # seconds
 MEASURED = 6                    # periods
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 CLIENTS = 10
+IDLE_SECONDS = 100              # longer than a checkpoint interval and the checkpoint
 
 
 class Kubelets:
@@ -99,3 +103,23 @@ def heartbeats(args: argparse.Namespace) -> Iterator[Row]:
     print("%d nodes of Kubernetes that renew their leases through an API server:" % common.sized(args, NODES))
     found = {name: cores(args, name, program) for name, program in (("rusd", args.server), (common.ETCD, args.etcd))}
     yield beside("heartbeats of 5,000 nodes: part of a core", found["rusd"], found[common.ETCD], most=0.25)
+
+
+def idle_plane(args: argparse.Namespace) -> Iterator[Row]:
+    """Memory of one member under an API server without clients.  Both servers run at once."""
+    build()
+    with ExitStack() as stack:
+        groups = []
+        for program in (args.server, args.etcd):
+            group = stack.enter_context(Group("idle-plane"))
+            check(group.path, "this part needs root, and cgroups with the memory controller")
+            store = stack.enter_context(Grouped(group, program, ["--log-level=error"]))
+            directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-nodes."))
+            stack.enter_context(ControlPlane(["http://" + store.endpoint], directory, compaction="5m", is_controlled=False))
+            groups.append(group)
+        common.pause(common.sized(args, IDLE_SECONDS))
+        samples = []
+        for _ in range(5):
+            common.pause(1)
+            samples.append([group.unreclaimable()[0] / 1e6 for group in groups])
+    yield beside("memory under an idle API server, MB", *map(statistics.median, zip(*samples)), most=0.8)

@@ -126,6 +126,11 @@ class Group:
         kernel, sockets = (int(self.read("memory.%s.usage_in_bytes" % name)) for name in ("kmem", "kmem.tcp"))
         return stat["rss"] + stat["shmem"] + kernel + sockets, sockets
 
+    def working_set(self) -> int:
+        """As the kubelet reports it: all memory except the inactive page cache."""
+        stat = dict(map(str.split, self.read("memory.stat").splitlines()))
+        return self.used() - int(stat["total_inactive_file" if self.old else "inactive_file"])
+
     def oom_kills(self) -> int:
         return int(re.findall(r"^oom_kill (\d+)", self.read("memory.oom_control" if self.old else "memory.events"), re.M)[0])
 

@@ -91,8 +91,7 @@ def test_lone_member_and_other_store_lost(simulate):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run"),
-                                  pytest.param(9416535, id="replaced-segment")])
+@pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run")])
 def test_repair_regressions(simulate, seed):
     simulate([seed], "--repairs")
 

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 
 #include "../fixtures/wal_fixture.h"
+#include "base/format/entry.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 #include "storage/wal/state.h"
@@ -429,6 +430,44 @@ what_is_kept_makes_room_for_data(void **state)
 	assert_int_equal(atomic_load(&f->shm->segments->no_room), 1);
 }
 
+/* The replacement is named after a later index, and recovery must never find both names. */
+static void
+power_fails_while_a_corrupt_segment_is_replaced(void **state)
+{
+	for (uint64_t seed = 0; seed < 200; seed++)
+	{
+		Fixture *f;
+		SimInode *prepared;
+		WalState stored;
+
+		assert_int_equal(set_up(state), 0);
+		f = *state;
+		for (int i = 0; i < 3; i++)
+			assert_int_equal(append(f, 100), RUSD_OK);
+		f->shm->recovered->hard_state.commit_index = f->index;
+		settle(f);
+		prepared = inode_of(f, f->appender.position + SEGMENT);
+		prepared->durable[0] = prepared->live[0] ^= 1;
+		wal_writer_check_files(f->writer);
+		f->disk->random = (SimRandom){seed};
+		f->disk->power_left = seed % 10;
+		f->disk->now_ns += 1000000000;
+		while (wal_writer_step(f->writer) == RUSD_OK)
+			continue;
+		end(f);
+		sim_disk_power_cut(f->disk);
+		/* From this level on, recovery discards the corrupt file if it is still there. */
+		assert_int_equal(wal_state_read(&f->disk->ops, 0, 0, &stored), 0);
+		stored.body.cluster_level = stored.body.directory_version = LEVEL_REPAIR;
+		stored.body.segment_bytes = SEGMENT;
+		assert_int_equal(wal_state_write_both(&f->disk->ops, &stored, stored.flushed), 0);
+		if (recover(f, 0) != RUSD_OK)
+			fail_msg("seed %" PRIu64 ": %s", seed, f->message);
+		assert_int_equal(f->shm->recovered->last_index, 3);
+		assert_int_equal(tear_down(state), 0);
+	}
+}
+
 int
 main(void)
 {
@@ -437,6 +476,7 @@ main(void)
 										tear_down),
 		cmocka_unit_test_setup_teardown(a_busy_log_gets_its_spare_early, set_up_large, tear_down),
 		WAL_TEST(failed_preparation_stops),
+		cmocka_unit_test(power_fails_while_a_corrupt_segment_is_replaced),
 		WAL_TEST(disk_full),
 		WAL_TEST(spare_is_given_up),
 		WAL_TEST(a_follower_on_a_full_disk_can_be_started_again),

@@ -11,6 +11,7 @@ import subprocess
 
 import pytest
 
+from frames import Frames
 from group import Group, Grouped
 from node import SLOW_WRITES, Client, Node, noise, wait_until, without
 
@@ -66,11 +67,11 @@ def buffers(node):
     return node.metrics()["rusd_buffers_bytes"]
 
 
-def write(node, seed):
+def write(node, seed, keys=KEYS):
     """Returns the memory of the buffers afterwards."""
     value = noise(MIB, seed)
     with contextlib.closing(Client(node.endpoint)) as client:
-        for key in range(KEYS):
+        for key in range(keys):
             client.put(b"%d" % key, value)
     return buffers(node)
 
@@ -122,6 +123,22 @@ def test_explicit_buffers_ignore_a_lowered_limit(program, directory):
         assert wait_for_limit(node, 256 * MIB) == 256 * MIB
         node.tells("this configuration can exceed the memory limit", "the server warns")
         assert write(node, 1) >= KEYS * MIB
+
+
+def test_buffers_borrow_from_unused_connections(program, directory):
+    """The writes fill less than half of the enlarged buffers, so only the connections cause a checkpoint."""
+    with Contained(program, directory, 256 * MIB) as node, contextlib.ExitStack() as stack:
+        assert write(node, 1, 34) > 32 * MIB
+        root = node.metrics()["rusd_checkpoint_root"]
+        for _ in range(lines(node, "bound-bytes")[0]["max-connections"] // 2):
+            stack.enter_context(Frames(node.port))
+        wait_until(lambda: node.metrics()["rusd_checkpoint_root"] > root and buffers(node) <= 32 * MIB, "the buffers return the memory")
+
+
+@pytest.mark.parametrize("flag", ["--shared-buffers=32MiB", "--backend-memory=256MiB"])
+def test_buffers_do_not_borrow_beyond_flag_or_limit(program, directory, flag):
+    with Contained(program, directory, 256 * MIB, [flag]) as node:
+        assert write(node, 1, 34) <= 32 * MIB
 
 
 def kill_applier(node):

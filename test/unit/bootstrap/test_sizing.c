@@ -7,6 +7,10 @@
 #include "rusd.h"
 
 #include "api/session/session.h"
+#include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
+#include "base/utils/config.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/sizing.h"
 
 #include "../fixtures/cmocka_all.h"
@@ -63,12 +67,41 @@ every_admitted_connection_has_a_backend(void **state)
 						expect_layout_fits(&limits);
 }
 
+static void
+clients_wait_a_while_for_borrowed_memory(void **state)
+{
+	static ShmPositions positions;
+	static ShmRequests requests;
+	const uint64_t second = 1000000000;
+	Shm shm = {.positions = &positions,
+			   .requests = &requests,
+			   .layout = {.connection_limit = 400, .buffer_count = 1000, .loan_count = 100000}};
+
+	(void) state;
+	config.cert_file = config.listen_metrics_urls = "";
+	positions.frames_filled = 1000 + sizing_unused_frames(&shm.layout, 0) / 2;
+	requests.slots_live = 200;
+	assert_false(memory_limit_delays_clients(&shm, second));
+	requests.slots_live = 300;
+	assert_true(memory_limit_delays_clients(&shm, 2 * second));
+	assert_true(memory_limit_delays_clients(&shm, 11 * second));
+	assert_false(memory_limit_delays_clients(&shm, 12 * second));
+	positions.frames_filled = 1000;
+	requests.slots_live = 500;
+	assert_false(memory_limit_delays_clients(&shm, 13 * second));
+	positions.frames_filled++;
+	assert_true(memory_limit_delays_clients(&shm, 14 * second));
+	shm.layout.loan_count = 0;
+	assert_false(memory_limit_delays_clients(&shm, 15 * second));
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(flags_hold_without_system_limits),
 		cmocka_unit_test(every_admitted_connection_has_a_backend),
+		cmocka_unit_test(clients_wait_a_while_for_borrowed_memory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -239,11 +239,17 @@ frames_stay_warm_while_writes_need_them(void **state)
 	for (uint64_t round = 0; round < 10; round++)
 	{
 		for (uint64_t key = 0; key < 400; key++)
+		{
 			assert_int_equal(put(node, key, round, 7000), RUSD_OK);
+			assert_int_equal(commit(node), RUSD_OK);
+		}
 		assert_int_equal(compact(node, (int64_t) (round + 1) * 400), RUSD_OK);
 		assert_int_equal(commit(node), RUSD_OK);
-		assert_int_equal(checkpoint(node), RUSD_OK);
-		node->now_ns += 10 * SECOND;
+		/* checkpoint() would let enough time pass to end the burst. */
+		atomic_fetch_add(&node->shm->requests->checkpoint_wanted, 1);
+		assert_int_equal(commit(node), RUSD_OK);
+		assert_int_equal(atomic_load(&positions->pages_fresh), 0);
+		node->now_ns += SECOND;
 		assert_true(frames_with_memory(node->shm) >= before);
 		if (round == 4)
 			before = atomic_load(&positions->frames_filled);
@@ -256,6 +262,31 @@ frames_stay_warm_while_writes_need_them(void **state)
 		assert_int_equal(node_turn(node, &did), RUSD_OK);
 	}
 	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
+}
+
+/* Each update copies pages that are freed at once.  They must not keep the memory of an earlier burst. */
+static void
+a_light_load_needs_few_frames(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+
+	node->shm->layout.buffer_count = MANY_FRAMES - 1;
+	for (uint64_t key = 0; key < 2000; key++)
+	{
+		assert_int_equal(put(node, key, key, 7000), RUSD_OK);
+		if (key % 50 == 49)
+			assert_int_equal(commit(node), RUSD_OK);
+	}
+	assert_true(frames_with_memory(node->shm) >= 2000);
+	assert_int_equal(checkpoint(node), RUSD_OK);
+	for (uint64_t update = 0; update < 1000; update++)
+	{
+		node->now_ns += SECOND / 50;
+		assert_int_equal(put(node, update % 10, update, 100), RUSD_OK);
+		assert_int_equal(commit(node), RUSD_OK);
+	}
+	assert_in_range(frames_with_memory(node->shm), 1, 512);
 }
 
 /* Few pages remain, but each keeps a whole kernel page.  They leave, so that an idle node shrinks. */
@@ -370,6 +401,7 @@ main(void)
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(a_growing_store_uses_its_frames_again, set_up,
 										pair_tear_down),
+		cmocka_unit_test_setup_teardown(a_light_load_needs_few_frames, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(frames_are_warmed_in_a_storm, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(scattered_pages_leave_large_kernel_pages,
 										set_up_64_kib_pages, pair_tear_down),

@@ -6,6 +6,8 @@
  */
 #include "rusd.h"
 
+#include <sys/mman.h>
+
 #include "../fixtures/wal_fixture.h"
 #include "base/format/entry.h"
 #include "base/ipc/latch.h"
@@ -466,6 +468,53 @@ a_reader_stays_within_a_batch_that_is_overwritten(void **state)
 	wal_reader_destroy(reader);
 }
 
+#define RING_BYTES (2 * 1024 * 1024)
+
+static int
+set_up_ring(void **state)
+{
+	return set_up_with(state, RING_BYTES / 2, RING_BYTES, false);
+}
+
+static uint64_t
+resident_bytes(const Shm *shm)
+{
+	unsigned char present[RING_BYTES / 4096];
+	uint64_t bytes = 0;
+
+	assert_int_equal(mincore(shm->wal_buffers, RING_BYTES, present), 0);
+	for (uint64_t i = 0; i < RING_BYTES / shm_machine_page(); i++)
+		bytes += (present[i] & 1u) * shm_machine_page();
+	return bytes;
+}
+
+/* [wal-2] Bursts fill the ring at random offsets while its released part lags behind. */
+static void
+only_buffers_in_flight_keep_their_memory(void **state)
+{
+	Fixture *f = *state;
+	SimRandom random = {1};
+
+	for (int round = 0; round < 40; round++)
+	{
+		uint64_t applied = f->appender.position;
+		uint64_t entries = sim_percent(&random, 50) ? 3 : 100;
+
+		while (entries-- > 0 && append(f, (uint32_t) sim_below(&random, 60000)) == RUSD_OK)
+			settle(f);
+		for (uint64_t runs = sim_below(&random, 3); runs > 0; runs--)
+			wal_release_buffers(&f->appender, f->disk->now_ns += 1000000000);
+		assert_int_equal(read_to(f, NULL, applied, f->appender.position), f->index);
+		atomic_store(&f->shm->positions->applied_position, f->appender.position);
+		if (round % 8 != 7)
+			continue;
+		for (int runs = 0; runs < 3; runs++)
+			wal_release_buffers(&f->appender, f->disk->now_ns += 1000000000);
+		assert_in_range(resident_bytes(f->shm), 0, RING_BYTES / 16);
+	}
+	assert_true(f->appender.position > 10 * RING_BYTES);
+}
+
 int
 main(void)
 {
@@ -484,6 +533,8 @@ main(void)
 		WAL_TEST(raft_is_woken_where_it_waits),
 		WAL_TEST(applier_is_woken_for_news),
 		WAL_TEST(failed_sync_stops),
+		cmocka_unit_test_setup_teardown(only_buffers_in_flight_keep_their_memory, set_up_ring,
+										tear_down),
 		WAL_TEST(the_applier_peeks_up_to_its_limit_or_the_end_of_the_segment),
 		WAL_TEST(a_reader_goes_on_behind_what_may_be_overwritten),
 		WAL_TEST(a_reader_stays_within_a_batch_that_is_overwritten),

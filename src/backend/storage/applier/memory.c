@@ -25,6 +25,7 @@
 #define PEAK_PERIOD_NS UINT64_C(5000000000)
 /* The history reserves up to so many frames that are not in use yet [pagecache-15]. */
 #define SPARE_FRAMES 64
+#define SPARE_DIVISOR 16
 
 bool
 replay_is_long(const Shm *shm, uint64_t applied_index)
@@ -73,6 +74,7 @@ frames_kept(Applier *applier)
 	const Shm *shm = applier->shm;
 	_Atomic uint64_t *peak = &shm->positions->frames_peak;
 	uint64_t now = applier->clock->monotonic_ns(applier->clock);
+	uint64_t spare = Min(SPARE_FRAMES, frames_allowed(shm) / SPARE_DIVISOR);
 
 	if (!frames_are_limited(shm))
 		return UINT64_MAX;
@@ -81,7 +83,7 @@ frames_kept(Applier *applier)
 		applier->previous_peak = atomic_exchange(peak, frames_with_pages(shm));
 		applier->peak_since_ns = now;
 	}
-	return Min(Max(applier->previous_peak, atomic_load(peak)) + SPARE_FRAMES, frames_allowed(shm));
+	return Min(Max(applier->previous_peak, atomic_load(peak)) + spare, frames_allowed(shm));
 }
 
 bool

@@ -159,6 +159,9 @@ pages_release(Consensus *c, const RootState *root)
 		pages->first = (pages->first + 1) % c->batches_max;
 		pages->reservation_count--;
 	}
+	/* Otherwise a light load would touch the memory of the whole ring. */
+	if (pages->reservation_count == 0)
+		pages->first = 0;
 }
 
 void

@@ -210,8 +210,8 @@ struct PageSpace
  * A reclaim looks at all slots, so it waits until many pages have died.  The number of these pages
  * is RECLAIM_DEATHS, and RECLAIM_DEATHS_PER_SLOT more for each slot in use.
  */
-#define RECLAIM_DEATHS 128
-#define RECLAIM_DEATHS_PER_SLOT 16
+#define RECLAIM_DEATHS 32
+#define RECLAIM_DEATHS_PER_SLOT 4
 
 static void
 tell_fresh(PageSpace *space, uint64_t fresh)

@@ -26,14 +26,21 @@ BENCH ?=
 bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff)
 	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
-bench-report: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
-	@test/bench/report.py --server $(BUILD)/rusd --cflags='$(strip $(CFLAGS) $(SANITIZE))' \
+# The page measures the release's program, whose libraries are newer than the machine's.  SERVER names another one.
+BENCH_RELEASE := build/bench-release
+bench-release:
+	+@$(MAKE) --no-print-directory release ARCHITECTURES=$$(dpkg --print-architecture)
+	rm -rf $(BENCH_RELEASE) && mkdir -p $(BENCH_RELEASE)
+	tar -xf dist/release/$(TARBALL_NAME).tar.gz -C $(BENCH_RELEASE) --strip-components=1
+
+bench-report: $(if $(SERVER),,bench-release) $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
+	@test/bench/report.py --server $(or $(SERVER),$(BENCH_RELEASE)/bin/rusd) --cflags='$(filter-out -g%,$(CFLAGS))' \
 		--load $(BUILD)/test/bench/load $(BENCH)
 
 # Unlike the benchmarks, it passes or fails.  "set -f" keeps the shell from expanding patterns of cells.
 check-degraded: $(BUILD)/rusd
 	@set -f; test/bench/degraded.py --server $(BUILD)/rusd $(DEGRADED)
-.PHONY: bench bench-report check-degraded
+.PHONY: bench bench-release bench-report check-degraded
 
 # Wakes, rings and the start of a backend, without the rest of the node.
 $(BUILD)/test/bench/bench_ipc: $(BUILD)/test/bench/bench_ipc.o $(BUILD)/librusd.a

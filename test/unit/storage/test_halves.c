@@ -67,7 +67,7 @@ halves_leave_the_memory(void **state)
 	write_keys(node, 1, 1);
 	write_keys(node, 2, 3);
 	hash = state_hash(node, &root);
-	/* For a minute the frames stay warm. */
+	/* For a while the frames stay warm. */
 	for (int i = 0; i < 900; i++)
 	{
 		bool did = false;

@@ -69,7 +69,7 @@ memory_comes_back(void **state)
 	let_time_pass(node);
 	assert_true(frames_with_pages(node->shm) <= BUFFERS / 2);
 	assert_false(frames_are_many(node->shm));
-	/* For a minute the frames stay warm. */
+	/* For a while the frames stay warm. */
 	for (int i = 0; i < 8; i++)
 		let_time_pass(node);
 	assert_true(frames_with_memory(node->shm) <= BUFFERS / 2);

@@ -777,7 +777,7 @@ metrics_of_store(MetricsPage *page, const Shm *shm, const MetricsOfStore *store)
 	metrics_gauge(page, "rusd_result_pins", "Responses not yet read from the store.", results);
 	metrics_gauge(page, "rusd_frames_free", "Pages that can be allocated without reclaiming any.",
 				  root.pages_free);
-	metrics_gauge(page, "rusd_buffers_bytes", "Memory for new pages, limited by --shared-buffers.",
+	metrics_gauge(page, "rusd_buffers_bytes", "Memory that the shared buffers currently take.",
 				  frames_with_memory(shm) * SHM_FRAME_BYTES);
 	metrics_gauge(
 		page, "rusd_frames_used", "Data file pages in use.",

@@ -112,7 +112,7 @@ def describe(args: argparse.Namespace) -> dict[str, str]:
             "Memory": "%.0f GiB" % (os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30),
             "Kernel": "Linux %s, %s" % (platform.release().partition("-")[0], platform.machine()),
             "File system": output("df", "--output=fstype", tempfile.gettempdir()).split()[-1],
-            "rusd": "%s, %s, `%s`" % (ours["rusd Version"], ours["Compiler"], args.cflags),
+            "rusd": "%s, %s, `%s`, OpenSSL %s" % (ours["rusd Version"], ours["Compiler"], args.cflags, ours["OpenSSL"]),
             "etcd": "%s, %s" % (etcd["etcd Version"], etcd["Go Version"]),
             "Default workload": "One member, {:,} keys of 16 bytes, {}-byte values, 10 connections with 100 requests in flight each".format(common.KEYS, common.VALUE),
             "Command": "`make bench-report%s`%s" % (' BENCH="--divide %d"' % args.divide if args.divide > 1 else "", " as root" if os.geteuid() == 0 else "")}

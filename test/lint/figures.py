@@ -25,11 +25,11 @@ def test_everyday():
         runs = "[{name: value for name, value in zip(everyday.COLUMNS, run) if value is not None} for run in %r]"
         return "[row[:3] for row in everyday.rows(everyday.%s, %s, %s)]" % (load, runs % ours, runs % theirs)
 
-    found = (rows("HEAVY", [(900, 1, 2, 300, 10), (200, 2, 9, 300, 10), (100, 9, 1, 300, 10)], [(400, 4, 8, 200, 20)]) + "+" +
-             rows("IDLE", [(100, 1, None, 100, 0)], [(400, 4, None, 200, 0)]))
+    found = (rows("HEAVY", [(900, 1, 2, 300, 310, 10), (200, 2, 9, 300, 310, 10), (100, 9, 1, 300, 310, 10)], [(400, 4, 8, 200, 400, 20)]) + "+" +
+             rows("IDLE", [(100, 1, None, 100, 500, 0)], [(400, 4, None, 200, 210, 0)]))
     assert evaluated("page.everyday(%s)" % found).splitlines()[2:] == [
-        "| Pod updates, 64 clients | 200/400 = 0.50 | 2.00/4.00 | 2.00/8.00 | **300**/200 | 10.0/20.0 |",
-        "| Idle, per second | 100/400 = 0.25 | 1.00/4.00 |  | 100/200 | 0/0 |"]
+        "| Pod updates, 64 clients | 200/400 = 0.50 | 2.00/4.00 | 2.00/8.00 | **300**/200 | 310/400 | 10.0/20.0 |",
+        "| Idle, per second | 100/400 = 0.25 | 1.00/4.00 |  | 100/200 | **500**/210 | 0/0 |"]
     assert evaluated("page.everyday_headline(%s)" % found).endswith(
         "0.25 to 0.50 times etcd's CPU time, 0.25 times its p99 latency and 0.50 to 1.5 times its memory.")
 

@@ -35,6 +35,7 @@ static const char *const roles[CONFINE_COUNT] = {
 	[CONFINE_WITNESS_DIRECTORY] = "witness-directory",
 	[CONFINE_FENCE] = "fence",
 	[CONFINE_STARTUP] = "startup",
+	[CONFINE_TRACER] = "tracer",
 };
 static const char *role;
 

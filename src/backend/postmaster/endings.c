@@ -318,6 +318,7 @@ endings_reap(void)
 			logging_ended(pid);
 			responder_ended(pid);
 			relay_ended(pid, wait_status);
+			tracer_ended(pid, wait_status);
 		}
 	}
 }

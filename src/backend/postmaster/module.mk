@@ -14,3 +14,4 @@ SERVER_OBJS += src/backend/postmaster/relays.o
 SERVER_OBJS += src/backend/postmaster/responder.o
 SERVER_OBJS += src/backend/postmaster/settings.o
 SERVER_OBJS += src/backend/postmaster/takeover.o
+SERVER_OBJS += src/backend/postmaster/tracing.o

@@ -433,6 +433,7 @@ run_node(void)
 				  LOG_ERRNO(errno));
 		return 1;
 	}
+	tracing_begin();
 	if (!child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
 		return 1;
 	/*
@@ -446,6 +447,7 @@ run_node(void)
 	while (postmaster_advance())
 		wait_for_events(&while_waiting);
 	relays_kill();
+	tracer_kill();
 	log_tell_left_out();
 	return node.exit_status;
 }
@@ -503,7 +505,7 @@ wait_ms(void)
 	if (node.state == NODE_RUN && announced && node.slots_dead == 0 && !accepting_is_paused() &&
 		!links_missing && !node.removed && node.stop_delayed_ns == 0)
 	{
-		if (logging_is_missing() || pool_has_queued() || !relays_settled)
+		if (logging_is_missing() || pool_has_queued() || !relays_settled || tracer_is_missing())
 			return HOUSEKEEPING_MS;
 		if (*config.members_file != '\0')
 			return MEMBERS_FILE_LOOK_MS;
@@ -674,6 +676,7 @@ wait_for_events(const sigset_t *while_waiting)
 	keep_helpers();
 	if (node.state == NODE_RUN)
 		pool_supervise();
+	tracing_supervise();
 	serves = node.state == (waits ? NODE_STARTUP : NODE_RUN);
 	for (int i = 0; ready > 0 && i < count; i++)
 	{

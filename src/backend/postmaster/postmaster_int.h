@@ -164,6 +164,16 @@ extern void relay_ended(pid_t pid, int wait_status);
 /* Returns when all relays have exited. */
 extern void relays_kill(void);
 
+/* ---- tracing.c ---- */
+/* Creates the trace ring if the flags ask for it. */
+extern void tracing_begin(void);
+/* Keeps the tracer running, and publishes its counters. */
+extern void tracing_supervise(void);
+extern bool tracer_is_missing(void);
+/* Call it for an ended process that is not in the table of children. */
+extern void tracer_ended(pid_t pid, int wait_status);
+extern void tracer_kill(void);
+
 /* ---- responder.c ---- */
 /* Returns true if responder_start() may be called for a connection to this listener. */
 extern bool responder_is_available(Listener listener, uint64_t now_ns);

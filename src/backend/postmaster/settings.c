@@ -11,6 +11,7 @@
 #include "base/utils/configcheck.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/discovery.h"
+#include "monitoring/tracing/tracer.h"
 #include "network/tls/contexts.h"
 #include "postmaster/postmaster.h"
 #include "postmaster_int.h"
@@ -31,6 +32,7 @@ settings_check(void)
 
 	(void) members_file_load();
 	is_valid = logging_check() && settings_load() && tls_contexts_check() && bootstrap_check();
+	(void) tracer_configure();
 	config_print_settings();
 	if (root_password_hash() != NULL && *config.root_password_file == '\0')
 		printf("root-password=(not shown)  # variable\n");

@@ -451,13 +451,14 @@ static void
 what_has_no_effect_is_told(void **state)
 {
 	(void) state;
-	accepted("--enable-distributed-tracing --distributed-tracing-sampling-rate=100 "
+	accepted("--distributed-tracing-sampling-rate=100 "
 			 "--corrupt-check-time=1h --compact-hash-check-time=5m --downgrade-check-time=1s "
 			 "--discovery-fallback=proxy --discovery-dial-timeout=1s");
-	told("\"flag\":\"enable-distributed-tracing\",\"instead\":\"tracing is not supported");
+	told("\"flag\":\"distributed-tracing-sampling-rate\",\"instead\":\"tracing is off");
 	not_told("corrupt-check-time");
 	told("\"flag\":\"discovery-fallback\",\"instead\":\"the member exits if discovery fails");
-	accepted("--unsafe-no-fsync --memory-mlock --enable-pprof");
+	accepted("--unsafe-no-fsync --memory-mlock --enable-pprof --enable-distributed-tracing "
+			 "--distributed-tracing-sampling-rate=100");
 	told("fsync is disabled");
 	not_told("no effect");
 }

@@ -11,6 +11,7 @@
 
 #include "api/auth/password.h"
 #include "api/rpc/connection.h"
+#include "api/rpc/trace.h"
 #include "api/services/services.h"
 #include "api/views/views.h"
 #include "api/watch/watch.h"
@@ -222,6 +223,8 @@ call_gone(RpcCall *call, int code)
 	}
 	if (unlikely(call->times.answer_ns != 0))
 		slow_look_sent(call);
+	if (unlikely(call->trace != NULL))
+		trace_end(call, code);
 	if (!call_is_over(call))
 		count_ended(call, code);
 	if (call->stage == CALL_ASKED)

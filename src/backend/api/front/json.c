@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "api/rpc/trace.h"
 #include "api/services/services.h"
 #include "base/utils/config.h"
 #include "front_int.h"
@@ -369,6 +370,8 @@ read_metadata(const NetHttp *http, RpcCall *call)
 	if (call->token.data == NULL && http->is_websocket)
 		call->token = websocket_token(http);
 	call->needs_leader = hasleader.length == 4 && memcmp(hasleader.data, "true", 4) == 0;
+	if (trace_ring != NULL)
+		trace_begin(call, net_http_header(http, "grpc-metadata-traceparent"));
 }
 
 RpcCall *

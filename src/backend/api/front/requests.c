@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "api/rpc/decode.h"
+#include "api/rpc/trace.h"
 #include "api/services/services.h"
 #include "api/views/views.h"
 #include "base/activity/metrics.h"
@@ -215,6 +216,8 @@ grpc_call(Rpc *rpc, NetCall *net)
 		!utf8_is_valid(net->client_api_version.data, net->client_api_version.length);
 	call->needs_leader = net->hasleader.length == 4 && memcmp(net->hasleader.data, "true", 4) == 0;
 	call->step = grpc_begin_unary;
+	if (unlikely(trace_ring != NULL))
+		trace_begin(call, net->traceparent);
 	if (unlikely(call_has_requests(call)))
 	{
 		call->bounded = false;

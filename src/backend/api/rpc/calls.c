@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "api/rpc/rpc.h"
+#include "api/rpc/trace.h"
 #include "base/ipc/control.h"
 #include "base/ipc/root.h"
 
@@ -121,6 +122,8 @@ call_move(RpcCall *call, CallStage stage, CallList list)
 
 	Assert(stage >= call->stage && (lists_at[stage] & 1U << list) != 0);
 	Assert(list == call->list || (lists_after[call->list] & 1U << list) != 0);
+	if (unlikely(call->trace != NULL))
+		trace_move(call, stage, list);
 	call->stage = (uint8_t) stage;
 	if (list == call->list)
 	{

@@ -15,4 +15,5 @@ SERVER_OBJS += src/backend/api/rpc/propose.o
 SERVER_OBJS += src/backend/api/rpc/readindex.o
 SERVER_OBJS += src/backend/api/rpc/activity.o
 SERVER_OBJS += src/backend/api/rpc/snapshots.o
+SERVER_OBJS += src/backend/api/rpc/trace.o
 SERVER_OBJS += src/backend/api/rpc/limiter.o

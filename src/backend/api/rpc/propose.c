@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "api/rpc/rpc.h"
+#include "api/rpc/trace.h"
 #include "base/format/entry.h"
 #include "base/format/follow.h"
 #include "base/ipc/control.h"
@@ -137,6 +138,8 @@ propose_next_reply(Rpc *rpc, Reply *reply, Asked **beside)
 		call->proposal = (Proposal){.payload = NULL};
 		call->has_ticket = (reply->flags & REPLY_ADMITTED) != 0;
 		call->times.position = reply->position;
+		if (unlikely(call->trace != NULL))
+			trace_reply(call, reply);
 		call->changes.revision = reply->revision;
 		call->holds &= (uint8_t) ~HOLD_PROPOSAL;
 		return call;

@@ -8,6 +8,7 @@
 
 #include <sys/random.h>
 
+#include "api/rpc/trace.h"
 #include "api/services/services.h"
 #include "base/ipc/leases.h"
 #include "base/ipc/root.h"
@@ -342,6 +343,9 @@ renewal_told(RpcCall *call, Asked *asked, const Reply *reply)
 	renewal->ttl = reply->lease.granted;
 	if (unlikely(renewal->status == RUSD_AGAIN))
 		renewal->status = ask_again(call, renewal);
+	if (unlikely(call->trace != NULL) && renewal->status != RUSD_AGAIN)
+		trace_operation(call, renewal->begun_ns,
+						&(TraceRecord){.operation = TRACE_LEASE_RENEW, .numbers = {renewal->id}});
 }
 
 static Status

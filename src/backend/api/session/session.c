@@ -198,6 +198,9 @@ set_up_session(Session *session)
 		return status;
 	if (config.client_cert_auth && session->stream.has_tls)
 		front_certify(session->rpc, stream_peer_name(&session->stream, name, sizeof(name)));
+	if (trace_ring != NULL)
+		(void) getsockname(session->stream.socket, &session->rpc->server_address.any,
+						   &(socklen_t){sizeof(TraceAddress)});
 	identify_connection(session);
 	status = net_session_create(&limits, &methods, &session->memory.budget,
 								session_read_clock(session), &session->net);

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "api/rpc/trace.h"
 #include "api/watch/watch.h"
 #include "base/ipc/root.h"
 
@@ -285,7 +286,33 @@ leave_group(WatchHub *hub, WatchGroup *group)
 static size_t
 hub_size_of(const WatchWish *wish)
 {
-	return sizeof(Watch) + wish->key.length + wish->range_end.length;
+	return sizeof(Watch) + wish->key.length + wish->range_end.length +
+		   (wish->is_traced ? sizeof(uint64_t) : 0);
+}
+
+/* Unaligned.  It is not a field, so that only traced watches pay for it. */
+static void *
+trace_start_of(Watch *watch)
+{
+	return watch->bytes + watch->wish.key.length + watch->wish.range_end.length;
+}
+
+static void
+trace_watch(Watch *watch)
+{
+	const WatchWish *wish = &watch->wish;
+	TraceRecord record = {.operation = TRACE_WATCH,
+						  .numbers = {wish->start, wish->options & WATCH_PROGRESS,
+									  wish->options & WATCH_PREVIOUS,
+									  wish->options & WATCH_FRAGMENTS}};
+	uint64_t start_ns;
+
+	memcpy(&start_ns, trace_start_of(watch), sizeof(start_ns));
+	trace_key_set(&record.keys[0], wish->key);
+	/* etcd reports an open end as empty. */
+	if (wish->range_end.length != 1 || wish->range_end.data[0] != 0)
+		trace_key_set(&record.keys[1], wish->range_end);
+	trace_operation(watch->stream->call, start_ns, &record);
 }
 
 static void
@@ -312,6 +339,8 @@ watch_create(WatchStream *stream, const WatchWish *wish, WatchAnswer *created)
 	if (wish->range_end.length > 0)
 		watch->wish.range_end.data =
 			memcpy(watch->bytes + wish->key.length, wish->range_end.data, wish->range_end.length);
+	if (unlikely(wish->is_traced))
+		memcpy(trace_start_of(watch), &hub->rpc->now_ns, sizeof(uint64_t));
 	watch->group = enter_group(hub, wish);
 	if (watch->group == NULL ||
 		interest_add(hub->interest, wish->key, wish->range_end, &watch->ticket) != RUSD_OK)
@@ -350,6 +379,8 @@ watch_end(Watch *watch)
 	Watch **at = hub_bucket_of(stream, watch->wish.id);
 
 	count_watch(stream, -1);
+	if (unlikely(watch->wish.is_traced))
+		trace_watch(watch);
 	if (watch->since_ns != 0)
 		catch_up_abandon(watch);
 	while (*at != watch)

@@ -182,6 +182,7 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 		wish.id = stream->next_id++;
 	}
 	answer.id = wish.id;
+	wish.is_traced = stream->call->trace != NULL;
 	given = add_answer(stream, &answer);
 	status = budget_admits(stream->call->rpc->budget) ? watch_create(stream, &wish, given)
 													  : RUSD_MEMORY_EXCEEDED;

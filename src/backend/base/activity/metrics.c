@@ -132,6 +132,7 @@ procinfo_publish(Shm *shm, pid_t postmaster)
 		info.open_fds = atomic_load(&shm->requests->postmaster_descriptors);
 	for (int i = 0; i < RELAYS_MAX; i++)
 		procinfo_add(&info, atomic_load(&shm->requests->relay_pids[i]), false);
+	procinfo_add(&info, atomic_load(&shm->requests->tracer_pid), false);
 	for (uint32_t slot = 0; slot < shm->layout.slot_count; slot++)
 	{
 		const SlotHead *head = &shm->heads[slot];

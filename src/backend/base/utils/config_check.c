@@ -609,6 +609,11 @@ config_warn(const Config *of)
 		if (params[i].status == PARAM_WARNED && !param_is_default(&params[i], of))
 			log_warn("flag has no effect", LOG_TEXT("flag", params[i].flag),
 					 LOG_TEXT("instead", params[i].note));
+		if (!of->enable_distributed_tracing &&
+			strstr(params[i].flag, "distributed-tracing-") != NULL &&
+			!param_is_default(&params[i], of))
+			log_warn("flag has no effect", LOG_TEXT("flag", params[i].flag),
+					 LOG_TEXT("instead", "tracing is off: set --enable-distributed-tracing"));
 	}
 	if (strcmp(of->logger, "capnslog") == 0)
 		log_warn("flag has been renamed", LOG_TEXT("flag", "logger=capnslog"),

@@ -37,6 +37,7 @@ static const HeaderName header_names[] = {
 	KEPT("hasleader", call.hasleader),
 	KEPT("client-api-version", call.client_api_version),
 	KEPT("user-agent", call.user_agent),
+	KEPT("traceparent", call.traceparent),
 };
 
 StaticAssert(STREAM_REFS >= lengthof(header_names) - 2,

@@ -238,8 +238,9 @@ h2_http_begin_due(NetSession *session)
 /* ---- headers ---- */
 
 static const char *const kept_names[] = {
-	"content-length",          "origin", "grpc-metadata-token", "grpc-metadata-authorization",
-	"grpc-metadata-hasleader",
+	"content-length",          "origin",
+	"grpc-metadata-token",     "grpc-metadata-authorization",
+	"grpc-metadata-hasleader", "grpc-metadata-traceparent",
 };
 
 void

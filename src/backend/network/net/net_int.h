@@ -161,7 +161,7 @@ typedef struct Admission
 	bool has_changed; /* since the last call of the gate */
 } Admission;
 
-#define STREAM_REFS 10
+#define STREAM_REFS 11
 /* Returns the stream whose field `member` is this node. */
 #define stream_of(node, member)                                                                    \
 	((NetStream *) (void *) ((uint8_t *) (node) -offsetof(NetStream, member)))

@@ -26,7 +26,7 @@
 /*
  * Relative paths start at the member directory.  Processes that dial may read everywhere: Landlock
  * rules bind to inodes, and certificates, resolv.conf and their directories are replaced at run
- * time.  Likewise, a witness directory may be mounted later.
+ * time.  Likewise, a witness directory may be mounted later.  The tracer restarts instead.
  */
 static Sandbox sandboxes[CONFINE_COUNT] = {
 	[CONFINE_BACKEND] = {.calls = 0},
@@ -61,6 +61,11 @@ static Sandbox sandboxes[CONFINE_COUNT] = {
 						 .grants = {{"/", FILES_READ},
 									{".", FILES_WRITE},
 									{WAL_FOLDER, FILES_WRITE}}},
+	[CONFINE_TRACER] = {.calls = DIALS,
+						.grants = {{"/etc/hosts", READ_FILE},
+								   {"/etc/resolv.conf", READ_FILE},
+								   {"/etc/nsswitch.conf", READ_FILE},
+								   {"/dev/urandom", READ_FILE}}},
 };
 
 static bool is_prepared;
@@ -85,7 +90,8 @@ confine_prepare(void)
 	}
 	is_prepared = sandbox_init(log_denial);
 	for (int i = 0; is_prepared && i < CONFINE_COUNT; i++)
-		is_prepared = sandbox_compile(&sandboxes[i]);
+		if (i != CONFINE_TRACER || config.enable_distributed_tracing)
+			is_prepared = sandbox_compile(&sandboxes[i]);
 	if (!is_prepared)
 	{
 		log_error("could not set up the sandbox", LOG_ERRNO(errno));
@@ -130,7 +136,7 @@ confine(Confinement confinement)
 	bool is_sealed = true;
 	int directory;
 
-	if (confinement == CONFINE_BACKEND && my_fs != NULL)
+	if ((confinement == CONFINE_BACKEND || confinement == CONFINE_TRACER) && my_fs != NULL)
 	{
 		fs_os_close(my_fs);
 		my_fs = NULL;

@@ -42,6 +42,7 @@
 #include "storage/store/store.h"
 
 typedef struct Account Account;
+typedef struct CallTrace CallTrace;
 typedef struct Rpc Rpc;
 typedef struct RpcCall RpcCall;
 typedef struct SharedSnapshot SharedSnapshot;
@@ -357,6 +358,7 @@ struct RpcCall
 
 	CallShown shown;
 	CallTimes times;
+	CallTrace *trace; /* in arena; NULL: the call is not sampled */
 	CallChanges changes;
 	int64_t found; /* how many keys the call has read or deleted, for slow.c and audit.c */
 };

@@ -23,6 +23,7 @@
 #include "base/ipc/question.h"
 #include "base/ipc/ring.h"
 #include "base/utils/hashtable.h"
+#include "monitoring/tracing/record.h"
 #include "rpc.pb-c.h"
 #include "storage/store/range.h"
 #include "storage/store/system.h"
@@ -138,6 +139,7 @@ struct Rpc
 	uint32_t slot;
 	uint32_t generation;
 	Listener listener;
+	TraceAddress server_address; /* set only if tracing is on */
 	PageAccess *access;
 	PagesMissed missed; /* by gets that wait in LIST_READY */
 	BackendArea *area;

@@ -109,6 +109,7 @@ typedef struct WatchWish
 	int64_t id;
 	int64_t start; /* the first revision whose events are wanted; 0: only events from now on */
 	uint8_t options;
+	bool is_traced;          /* Watch.bytes ends with the time of its creation */
 	uint8_t unconfirmed_tag; /* the auth_tag() that belongs to unconfirmed_mark */
 	/* The auth_mark() of the local state that has permitted it.  0: it needs no confirmation. */
 	uint32_t unconfirmed_mark;

@@ -149,6 +149,10 @@ RUSD_COUNTER(ARCHIVE_FAILED, "rusd_archive_files_total", "result=\"failed\"",
 			 "WAL parts and backups: archived, failed (will be retried) or given up (discarded).")
 RUSD_COUNTER(ARCHIVE_LOST, "rusd_archive_files_total", "result=\"given up\"",
 			 "WAL parts and backups: archived, failed (will be retried) or given up (discarded).")
+RUSD_COUNTER(SPANS_EXPORTED, "rusd_trace_spans_exported_total", "",
+			 "Spans that the trace collector has accepted.")
+RUSD_COUNTER(SPANS_DROPPED, "rusd_trace_spans_dropped_total", "",
+			 "Spans lost because the trace buffer was full or their export failed.")
 
 RUSD_GAUGE(ARCHIVE_WAITING, "rusd_archive_waiting_bytes",
 		   "Bytes of WAL parts and backups awaiting archiving.")

@@ -152,6 +152,7 @@ typedef struct ShmRequests
 	_Atomic uint32_t postmaster_progress;
 	/* Written by the postmaster, for the process metrics.  Relays have no slots.  0: none. */
 	_Atomic int32_t relay_pids[RELAYS_MAX];
+	_Atomic int32_t tracer_pid;              /* likewise */
 	_Atomic uint32_t postmaster_descriptors; /* see procinfo_publish_descriptors() */
 	/*
 	 * Written by raft.  This is the number of pages that a refused proposal needs, or 0 if none was

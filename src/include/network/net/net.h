@@ -167,6 +167,7 @@ struct NetCall
 	Bytes hasleader;
 	Bytes client_api_version;
 	Bytes user_agent;
+	Bytes traceparent;
 	void *user; /* for the handler */
 };
 

@@ -1,0 +1,3 @@
+SERVER_OBJS += src/backend/monitoring/tracing/otlp.o
+SERVER_OBJS += src/backend/monitoring/tracing/record.o
+SERVER_OBJS += src/backend/monitoring/tracing/tracer.o

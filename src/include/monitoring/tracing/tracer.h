@@ -1,0 +1,26 @@
+/*
+ * tracer.h
+ *	  The process that exports spans to an OpenTelemetry collector.
+ *
+ * src/include/monitoring/tracing/tracer.h
+ */
+#ifndef TRACING_TRACER_H
+#define TRACING_TRACER_H
+
+#include "monitoring/tracing/record.h"
+#include "network/outbound/outbound.h"
+
+#define TRACER_RESPONSE_BYTES (16 * 1024)
+
+/* Logs what is wrong with the tracing flags.  Returns true if tracing is to run. */
+extern bool tracer_configure(void);
+/* The caller must have blocked SIGURG.  Exit status 0 asks for a restart. */
+does_not_return extern void tracer_main(TraceRing *ring);
+/*
+ * Sends one request of `spans` spans.  RUSD_OK means that the collector has responded, and sets
+ * *rejected.  stream->error explains a failure or rejection.  Public for the fuzzer.
+ */
+extern Status tracer_call(Stream *stream, NetLink *link, Bytes request, uint64_t spans,
+						  uint64_t *rejected);
+
+#endif /* TRACING_TRACER_H */

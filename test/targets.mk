@@ -15,6 +15,12 @@ world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(i
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: server-programs test-programs world-programs large-programs
 
+# OpenTelemetry's protocol definitions, in the last version for protobuf 3.  Tests that lack them are skipped.
+otlp: build/otlp/opentelemetry
+build/otlp/opentelemetry:
+	python3 -m pip install --quiet --no-deps --target build/otlp opentelemetry-proto==1.27.0
+.PHONY: otlp
+
 # $(call suite,TARGET,WHAT TO BUILD,PYTEST ARGUMENTS)
 define suite_rule
 $(1):
@@ -90,6 +96,7 @@ $(call suite, check-locks, all, test/cluster/locks.py)
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
 $(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py -n0)
+$(call suite, check-telemetry,        all otlp,             $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar build/released/rusd-c6ff8e1,  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
 $(call suite, check-large-restore,    all,                  --tiers=long test/cluster/archive_reading.py -n0 -s)

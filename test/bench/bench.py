@@ -50,6 +50,7 @@ import overtls
 import past
 import plane
 import recovering
+import traced
 import uploads
 import watching
 
@@ -58,7 +59,7 @@ PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "nodes": nodes.heartbeats, "neighbours": neighbours.neighbours, "plane": plane.at_its_limits, "tenants": tenants.tenants, "stalls": stalls.stalls,
          "recover": recovering.recovering, "idle-plane": nodes.idle_plane,
          "scale-1x": scale.small, "scale-10x": scale.large, "quota": history.quota, "scaling": scaling.scaling, "scrubbing": scrubbing.scrubbing,
-         "uploads": uploads.uploads,
+         "uploads": uploads.uploads, "tracing": traced.tracing,
          "slow": memory.slow, "idle": memory.idle,
          "tls": overtls.requests, "connections": overtls.connections,
          "cluster-put": three.puts, "cluster-get": three.gets, "cluster-latency": three.latency,
@@ -68,7 +69,7 @@ PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
          "locks": locking.handoffs, "overload": overload.overload, "short": short.short,
          "corpus-quota": corpus.quota, "corpus-cpu": corpus.cpu}
-WITHOUT_ETCD = {"recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
+WITHOUT_ETCD = {"tracing", "recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 
 
 def options() -> argparse.Namespace:

@@ -22,6 +22,7 @@ import pytest
 from certs import Authority
 from cluster import Cluster
 from node import PATIENCE, TOP, Client, Node, change_members, check, denials_under, error_of, free_ports, standing_still, wait_until
+from otlp import Sink, tracing_flags
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -29,7 +30,7 @@ NEEDS_MSEAL = {"extend-area", "extend-latches"}
 DIALS = {"list-data", "read-data", "read-key", "connect-ip", "connect-unix"}
 ALLOWED = {"backend": set(), "incoming": {"read-data"}, "handshake": {"read-data", "connect-ip"},
            "outgoing": DIALS, "transfer": DIALS, "compare": DIALS, "witness-client": DIALS, "fence": DIALS,
-           "witness-directory": {"list-data", "read-data"}, "startup": DIALS | {"write-data"}}
+           "witness-directory": {"list-data", "read-data"}, "startup": DIALS | {"write-data"}, "tracer": {"connect-ip", "connect-unix"}}
 # Drops its capabilities and sets PR_SET_PTRACER_ANY, so that only the sandbox protects it.
 TARGET = """import ctypes, sys
 libc = ctypes.CDLL(None)
@@ -120,6 +121,16 @@ def test_denials_are_found(program: str, log_format: str) -> None:
         node.flags = ["--log-outputs=%s/elsewhere" % node.directory, "--log-format=" + log_format]
         node.start()
         wait_until(lambda: any("/elsewhere: " in line for line in denials_under(node.directory)), "a denial is found")
+
+
+@pytest.mark.denials
+@pytest.mark.skipif(not SUPPORT["landlock"], reason="no Landlock")
+def test_tracer(program: str) -> None:
+    """It can read neither files nor the store's memory."""
+    with targets(["tracer"]) as (environment, _), Sink() as sink, Node(program + "_probe", tracing_flags(sink.address), environment) as node:
+        check_role(node, "tracer")
+        with open("/proc/%d/maps" % node.of_kind("tracer")[0]) as maps:
+            check(not {"/memfd:rusd", "/memfd:rusd-pages"} & set(maps.read().split()), "the tracer maps shared memory")
 
 
 @pytest.mark.smoke

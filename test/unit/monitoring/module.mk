@@ -5,3 +5,4 @@ test_audit_LIBS := -lz
 UNIT_TESTS += test_collector
 test_collector_EXTRA := test/unit/fixtures/ipc_fixture.o test/unit/fixtures/memory_files.o test/unit/fixtures/pages_fixture.o
 UNIT_TESTS += test_logger
+UNIT_TESTS += test_tracing

@@ -131,7 +131,7 @@ def test_buffers_borrow_from_unused_connections(program, directory):
         assert write(node, 1, 34) > 32 * MIB
         root = node.metrics()["rusd_checkpoint_root"]
         for _ in range(lines(node, "bound-bytes")[0]["max-connections"] // 2):
-            stack.enter_context(Frames(node.client_port))
+            stack.enter_context(Frames(node.client))
         wait_until(lambda: node.metrics()["rusd_checkpoint_root"] > root and buffers(node) <= 32 * MIB, "the buffers return the memory")
 
 

@@ -468,6 +468,25 @@ a_reader_stays_within_a_batch_that_is_overwritten(void **state)
 	wal_reader_destroy(reader);
 }
 
+static void
+a_reader_does_not_skip_released_entries(void **state)
+{
+	Fixture *f = *state;
+	WalReader *reader = NULL;
+	WalRecordHeader *second;
+	WalRecord record;
+
+	assert_int_equal(wal_reader_create(f->shm, NULL, f->appender.position, &reader), RUSD_OK);
+	second = append_three(f);
+	assert_int_equal(wal_reader_next(reader, f->appender.position, &record), RUSD_OK);
+	settle(f);
+	atomic_store(&f->shm->positions->applied_position, f->appender.position);
+	assert_int_equal(append(f, 100), RUSD_OK);
+	memset(second, 0, 2 * wal_record_bytes(100));
+	assert_int_equal(wal_reader_next(reader, f->appender.position, &record), RUSD_AGAIN);
+	wal_reader_destroy(reader);
+}
+
 #define RING_BYTES (2 * 1024 * 1024)
 
 static int
@@ -533,6 +552,7 @@ main(void)
 		WAL_TEST(raft_is_woken_where_it_waits),
 		WAL_TEST(applier_is_woken_for_news),
 		WAL_TEST(failed_sync_stops),
+		WAL_TEST(a_reader_does_not_skip_released_entries),
 		cmocka_unit_test_setup_teardown(only_buffers_in_flight_keep_their_memory, set_up_ring,
 										tear_down),
 		WAL_TEST(the_applier_peeks_up_to_its_limit_or_the_end_of_the_segment),

@@ -524,7 +524,12 @@ wal_reader_next(WalReader *reader, uint64_t limit, WalRecord *record)
 		reader->record = wal_record_next(next);
 		reader->record_number++;
 		if (next->index == 0 ? next->kind != ENTRY_DEFRAGMENT : is_void(reader, next))
+		{
+			/* A released entry looks like a local record, and the caller checks only what it gets. */
+			if (unlikely(is_overwritten(reader, &reader->main)))
+				return RUSD_AGAIN;
 			continue;
+		}
 		record->header = *next;
 		record->payload = (const uint8_t *) (next + 1);
 		record->end = reader->batch_end;

@@ -341,6 +341,7 @@ a_sender_only_reads_the_wal_buffers(void **state)
 
 	(void) state;
 	shm->wal_buffers[5] = 17;
+	shm->wal_buffers[shm->layout.wal_buffer_bytes - 1] = 18;
 	assert_int_equal(count_mappings("rusd-wal", " mw"), 2);
 	assert_int_equal(count_mappings("rusd-wal", ""), 4);
 	child = fork();
@@ -348,6 +349,7 @@ a_sender_only_reads_the_wal_buffers(void **state)
 	{
 		MUST(shm_restrict_sender(shm, SLOT) == RUSD_OK);
 		MUST(shm->wal_buffers[5] == 17 && shm->wal_buffers[shm->layout.wal_buffer_bytes + 5] == 17);
+		MUST(shm->wal_buffers[2 * shm->layout.wal_buffer_bytes - 1] == 18);
 		MUST(write_faults(shm->wal_buffers));
 		MUST(count_mappings("rusd-wal", " mw") == 0);
 		_exit(0);

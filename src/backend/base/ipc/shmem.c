@@ -105,17 +105,17 @@ map_repeated(int file, uint64_t bytes, uint32_t repeats, int protection)
 	return base;
 }
 
-/* `readonly` is NULL if no process will be restricted. */
+/* The second mapping repeats only the first `readonly_bytes`.  If that is 0, there is none. */
 static Status
 unsealed_create(const char *name, uint64_t bytes, uint32_t repeats, uint8_t **mapping,
-				uint8_t **readonly)
+				uint64_t readonly_bytes, uint8_t **readonly)
 {
 	int file = memfd_create(name, MFD_CLOEXEC);
 	int again = -1;
 
 	if (file >= 0 && ftruncate(file, (off_t) bytes) == 0)
 		*mapping = map_repeated(file, bytes, repeats, PROT_READ | PROT_WRITE);
-	if (*mapping != NULL && readonly != NULL)
+	if (*mapping != NULL && readonly_bytes > 0)
 	{
 		char path[64];
 
@@ -124,7 +124,7 @@ unsealed_create(const char *name, uint64_t bytes, uint32_t repeats, uint8_t **ma
 	}
 	if (again >= 0)
 	{
-		*readonly = map_repeated(again, bytes, repeats, PROT_READ);
+		*readonly = map_repeated(again, readonly_bytes, repeats, PROT_READ);
 		close(again);
 	}
 	if (file >= 0)
@@ -133,27 +133,58 @@ unsealed_create(const char *name, uint64_t bytes, uint32_t repeats, uint8_t **ma
 }
 
 static void
-unsealed_unmap(uint8_t **mapping, uint8_t **readonly, uint64_t bytes)
+unmap(uint8_t **mapping, uint64_t bytes)
 {
 	if (*mapping != NULL)
 		Check(munmap(*mapping, bytes) == 0);
-	if (*readonly != NULL && *readonly != *mapping)
-		Check(munmap(*readonly, bytes) == 0);
-	*mapping = *readonly = NULL;
+	*mapping = NULL;
 }
 
-/* Drops this process's write access. */
 static void
-unsealed_restrict(uint8_t **mapping, uint8_t **readonly, uint64_t bytes)
+frames_unmap(Shm *shm)
 {
-	if (*readonly == NULL)
+	if (shm->frames_readonly != shm->frames)
+		unmap(&shm->frames_readonly, frames_bytes(shm));
+	unmap(&shm->frames, frames_bytes(shm));
+}
+
+static void
+frames_restrict(Shm *shm)
+{
+	if (shm->frames_readonly == NULL)
 	{
-		Check(mprotect(*mapping, bytes, PROT_READ) == 0);
-		*readonly = *mapping;
+		Check(mprotect(shm->frames, frames_bytes(shm), PROT_READ) == 0);
+		shm->frames_readonly = shm->frames;
 		return;
 	}
-	Check(munmap(*mapping, bytes) == 0);
-	*mapping = *readonly;
+	unmap(&shm->frames, frames_bytes(shm));
+	shm->frames = shm->frames_readonly;
+}
+
+static void
+wal_buffers_unmap(Shm *shm)
+{
+	unmap(&shm->wal_buffers, wal_mapping_bytes(shm));
+	unmap(&shm->wal_readonly, WAL_REPEATS * shm_machine_page());
+}
+
+/* Each read-only page grows to replace a writable mapping.  Until then it needs no address space. */
+static Status
+wal_buffers_restrict(Shm *shm)
+{
+	uint64_t size = shm->layout.wal_buffer_bytes, page = shm_machine_page();
+
+	if (shm->wal_readonly == NULL)
+		return mprotect(shm->wal_buffers, wal_mapping_bytes(shm), PROT_READ) == 0 ? RUSD_OK
+																				  : RUSD_NO_MEMORY;
+	/* Some kernels would count both against RLIMIT_AS. */
+	Check(munmap(shm->wal_buffers, wal_mapping_bytes(shm)) == 0);
+	for (uint32_t i = 0; i < WAL_REPEATS; i++)
+		if (mremap(shm->wal_readonly + i * page, page, size, MREMAP_MAYMOVE | MREMAP_FIXED,
+				   shm->wal_buffers + i * size) == MAP_FAILED)
+			return RUSD_NO_MEMORY;
+	shm->wal_readonly = NULL;
+	return RUSD_OK;
 }
 
 void
@@ -429,10 +460,11 @@ shm_create(const ShmLayout *layout, bool sealed, Shm **result)
 	status = map_segment(shm);
 	if (status == RUSD_OK)
 		status = unsealed_create("rusd-pages", frames_bytes(shm), 1, &shm->frames,
-								 sealed ? &shm->frames_readonly : NULL);
+								 sealed ? frames_bytes(shm) : 0, &shm->frames_readonly);
 	if (status == RUSD_OK)
-		status = unsealed_create("rusd-wal", layout->wal_buffer_bytes, WAL_REPEATS,
-								 &shm->wal_buffers, sealed ? &shm->wal_readonly : NULL);
+		status =
+			unsealed_create("rusd-wal", layout->wal_buffer_bytes, WAL_REPEATS, &shm->wal_buffers,
+							sealed ? shm_machine_page() : 0, &shm->wal_readonly);
 	if (status == RUSD_OK)
 		status = point_at_regions(shm, regions);
 	while (status == RUSD_OK && shm->incarnation == 0)
@@ -495,8 +527,8 @@ shm_destroy(Shm *shm)
 {
 	if (shm->base != NULL)
 		munmap(shm->base, shm->total_bytes);
-	unsealed_unmap(&shm->frames, &shm->frames_readonly, frames_bytes(shm));
-	unsealed_unmap(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
+	frames_unmap(shm);
+	wal_buffers_unmap(shm);
 	for (size_t set = 0; set < SHM_COPY_SETS; set++)
 		if (shm->page_copies[set] != NULL)
 			munmap(shm->page_copies[set], SHM_COPY_SET_BYTES);
@@ -562,11 +594,11 @@ restrict_rights(Shm *shm, uint32_t slot, uint32_t count, bool keeps_log, int own
 		status = remap_readonly(shm, regions[SHM_REGION_area_bytes].offset, own, &shm->readonly[1]);
 	if (status == RUSD_OK)
 		status = remap_readonly(shm, own + count * stride, shm->total_bytes, &shm->readonly[2]);
-	if (keeps_log)
-		unsealed_restrict(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
-	else
-		unsealed_unmap(&shm->wal_buffers, &shm->wal_readonly, wal_mapping_bytes(shm));
-	unsealed_restrict(&shm->frames, &shm->frames_readonly, frames_bytes(shm));
+	if (!keeps_log)
+		wal_buffers_unmap(shm);
+	else if (status == RUSD_OK)
+		status = wal_buffers_restrict(shm);
+	frames_restrict(shm);
 	close(shm->memfd);
 	shm->memfd = -1;
 	return status;

@@ -36,17 +36,12 @@ frame_bytes(const ShmLayout *layout)
 	return layout->frame_count * SHM_FRAME_BYTES;
 }
 
-/*
- * An essential process maps the frames twice, the data file once, and the WAL buffers four times.  A
- * process that has request memory maps the WAL buffers at most twice.
- */
+/* An essential process maps the frames and the WAL buffers twice, and the data file once. */
 static uint64_t
 address_space_needed(const ShmLayout *layout)
 {
-	uint64_t wal = 2 * layout->wal_buffer_bytes;
-
-	return shm_bytes(layout) + wal + Max(wal, layout->backend_memory) + 3 * frame_bytes(layout) +
-		   frame_bytes(layout) / PRIVATE_DIVISOR + PRIVATE_BYTES;
+	return shm_bytes(layout) + 2 * layout->wal_buffer_bytes + 3 * frame_bytes(layout) +
+		   frame_bytes(layout) / PRIVATE_DIVISOR + layout->backend_memory + PRIVATE_BYTES;
 }
 
 static uint64_t

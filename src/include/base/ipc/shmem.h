@@ -129,7 +129,7 @@ typedef struct Shm
 	 * wal_buffer_bytes later.  NULL in a backend.
 	 */
 	uint8_t *wal_buffers;
-	uint8_t *wal_readonly; /* like frames_readonly */
+	uint8_t *wal_readonly; /* like frames_readonly, but only the first page, twice */
 	/* So many frames share a kernel page, and get and lose their memory together: 1, 2 or 8. */
 	uint64_t frames_per_page;
 	/*

@@ -483,7 +483,11 @@ room_for_clients(uint64_t now_ns)
 	uint32_t room = node.state == NODE_STARTUP ? ACCEPTS_MAX : newcomers_available(now_ns);
 
 	if (node.state == NODE_RUN && memory_limit_delays_clients(node.shm, now_ns))
-		room = 0;
+	{
+		if (is_time_to_tell(&told_ns, now_ns))
+			log_info("new connections wait until the shared buffers have returned borrowed memory");
+		return 0;
+	}
 	if (clients_waiting() <= room)
 		return room;
 	backlog_until_ns = now_ns + STANDING_NS;

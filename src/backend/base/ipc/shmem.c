@@ -33,6 +33,7 @@
 #include "base/ipc/slot.h"
 #include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
+#include "base/utils/config.h"
 #include "shmem_int.h"
 
 /* What backends may do with a region. */
@@ -282,10 +283,12 @@ frames_exceed_working_set(const Shm *shm)
 	/* Their memory can be released only after their neighbours' pages are evicted. */
 	uint64_t stranded =
 		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
+	uint64_t working_set = frames_allowed(shm) / WORKING_SET_DIVISOR;
 
-	return frames_are_limited(shm) &&
-		   frames_with_pages(shm) + stranded >
-			   Min(WORKING_SET_FRAMES, frames_allowed(shm) / WORKING_SET_DIVISOR);
+	/* The flag asks for pages in memory, and does not lock the OS page cache. */
+	if (!config.memory_mlock)
+		working_set = Min(working_set, WORKING_SET_FRAMES);
+	return frames_are_limited(shm) && frames_with_pages(shm) + stranded > working_set;
 }
 
 bool

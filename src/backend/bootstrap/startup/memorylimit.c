@@ -158,7 +158,7 @@ memory_limit_note_kill(const Shm *shm)
 	if (filled <= SMALL_BUFFERS || sizing_buffers_are_explicit() ||
 		!oom_killer_may_have_run(kills.oom_count))
 		return;
-	kills.buffers = Max(filled / 2, SMALL_BUFFERS);
+	kills.buffers = Min(Max(filled / 2, SMALL_BUFFERS), shm->layout.buffer_count);
 	kills.limit = proc_memory_limit("");
 	log_warn("a process was probably killed for memory: using fewer shared buffers until the "
 			 "memory limit is raised or rusd is restarted",

@@ -86,6 +86,11 @@ def test_rare_events(build, mode, seed, event):
 
 
 @pytest.mark.slow
+def test_removed_before_applying_anything(simulate):
+    simulate([9602052], "--auto")
+
+
+@pytest.mark.slow
 def test_lone_member_and_other_store_lost(simulate):
     simulate([9417107], "--disasters")
 

@@ -42,6 +42,15 @@ identity_log_term(const Shm *shm)
 	return term;
 }
 
+static bool
+has_not_applied_own_addition(const Shm *shm)
+{
+	RaftConfiguration applied;
+
+	return shm_configuration_try_read(shm, &applied) &&
+		   raft_configuration_find(&applied, shm->recovered->member_id) >= applied.member_count;
+}
+
 bool
 identity_read(const Shm *shm, HistoryIdentity *identity)
 {
@@ -72,8 +81,8 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 	identity->is_member =
 		raft_configuration_find(&members, found->member_id) < members.member_count ||
 		atomic_load(&shm->requests->member_removed) != 0;
-	/* A fork stays pending after replay if a joining member has committed only a part of its batch. */
-	if (is_pending && identity->history.id != 0)
+	/* The entry stays pending after replay if a joining member has committed only a part of its batch. */
+	if (is_pending && (identity->history.id != 0 || has_not_applied_own_addition(shm)))
 		identity->is_member = false;
 	return true;
 }

@@ -33,7 +33,6 @@
 #include "base/ipc/slot.h"
 #include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
-#include "base/utils/config.h"
 #include "shmem_int.h"
 
 /* What backends may do with a region. */
@@ -285,8 +284,8 @@ frames_exceed_working_set(const Shm *shm)
 		atomic_load_explicit(&shm->positions->frames_stranded, memory_order_relaxed);
 	uint64_t working_set = frames_allowed(shm) / WORKING_SET_DIVISOR;
 
-	/* The flag asks for pages in memory, and does not lock the OS page cache. */
-	if (!config.memory_mlock)
+	/* --memory-mlock asks for pages in memory, and does not lock the OS page cache. */
+	if (!shm->layout.is_locked)
 		working_set = Min(working_set, WORKING_SET_FRAMES);
 	return frames_are_limited(shm) && frames_with_pages(shm) + stranded > working_set;
 }

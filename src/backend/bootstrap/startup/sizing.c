@@ -445,6 +445,7 @@ sizing_layout(ShmLayout *layout)
 	 * memory that is left, because other files need the cache, too.
 	 */
 	layout->cached_count = Max(others / 2 / PAGE_BYTES, 1);
+	layout->is_locked = config.memory_mlock;
 	layout->retained_bytes = sizing_memory() / RETAINED_DIVISOR;
 	layout->wal_buffer_bytes = wal_buffer_bytes();
 	layout->backend_memory = backend_memory();

@@ -94,6 +94,7 @@ typedef struct ShmLayout
 	uint64_t entry_count;
 	/* The most frames that the buffers may borrow from unused connection slots. */
 	uint64_t loan_count;
+	bool is_locked; /* --memory-mlock */
 	/*
 	 * Roughly how many pages of the data file fit into the kernel's file cache.  If the file has
 	 * more, the kernel reads some of them from the disk again, so the pager checks them again.  0:

@@ -264,9 +264,10 @@ def test_hung_collector(program):
             assert node.stop() == -signal.SIGTERM and not node.logged("in time")
 
 
-def test_flags(program, collector):
+def test_flags(program, collector, directory):
     """Bad values are reported.  While tracing is off, there is no tracer."""
-    for flags, warning in ((tracing_flags(collector.address)[1:], "tracing is off"), (tracing_flags("http://" + collector.address), "tracing is disabled")):
+    for flags, warning in ((tracing_flags(collector.address)[1:], "tracing is off"), (tracing_flags("http://" + collector.address), "tracing is disabled"),
+                           (tracing_flags("unix:%s/%s" % (directory, "x" * 108)), "tracing is disabled")):
         with Node(program, flags) as node:
             traced(Client(node.endpoint), 1).put(b"key", b"value")
             assert node.logged(warning) and not node.of_kind("tracer")

@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include <signal.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/port/clock.h"
@@ -64,7 +65,7 @@ parse_address(const char *text, CollectorAddress *address)
 	if (skip_prefix(&text, "unix://") || skip_prefix(&text, "unix:"))
 	{
 		*address = (CollectorAddress){.authority = "localhost", .path = text};
-		return *text != '\0';
+		return *text != '\0' && strlen(text) < sizeof(((struct sockaddr_un *) NULL)->sun_path);
 	}
 	(void) skip_prefix(&text, "dns:///");
 	*address = (CollectorAddress){.authority = text};
@@ -90,7 +91,8 @@ tracer_configure(void)
 	if (parse_address(config.distributed_tracing_address, &address))
 		return true;
 	/* The value is not logged, because a URL may contain a password. */
-	log_warn("--distributed-tracing-address must be HOST:PORT or unix:PATH: tracing is disabled");
+	log_warn("--distributed-tracing-address must be HOST:PORT, or unix:PATH with a path of at most "
+			 "107 bytes: tracing is disabled");
 	return false;
 }
 

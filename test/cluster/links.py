@@ -28,6 +28,7 @@ pytestmark = pytest.mark.slow
 INFO = ["--log-level=info"]
 CANNOT_RECONNECT = "peer-cannot-reconnect"
 LIFETIME = 25                   # seconds; enough for a cluster to start
+FULL_HEADER = 184               # bytes
 STALL = 10                      # seconds; longer than the timeouts of a link
 
 
@@ -65,6 +66,22 @@ def reconnect_all(cluster):
     wait_until(lambda: not any(map(alive, links)), "the links close")
     all_links(cluster)
     cluster.all_write(b"reconnected")
+
+
+def test_messages_are_compact(cluster):
+    """A linearizable read on a follower makes it send a message.  Heartbeats add bytes, so a slow attempt is repeated."""
+    def sent():
+        return sum(value for name, value in follower.metrics().items() if name.startswith("etcd_network_peer_sent_bytes_total"))
+
+    leader = cluster.wait_leader()
+    follower = next(member for name, member in cluster.members.items() if name != leader)
+    with contextlib.closing(Client(follower.endpoint)) as client:
+        def is_compact():
+            before = sent()
+            for _ in range(50):
+                client.range(b"key")
+            return 0 < sent() - before < 50 * FULL_HEADER
+        wait_until(is_compact, "a read takes fewer bytes than one full header")
 
 
 def test_election_after_expiry(program, directory):

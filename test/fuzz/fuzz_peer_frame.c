@@ -3,7 +3,7 @@
  *	  Any bytes as a frame from another member, as they are and with a correct length and checksum.
  *
  * A frame survives decoding and encoding, a flipped bit is detected, and the entries of an accepted
- * APPEND can be walked without further checks.
+ * APPEND can be walked without further checks.  The input is also read as a compact frame.
  *
  * test/fuzz/fuzz_peer_frame.c
  */
@@ -14,6 +14,7 @@
 extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define OWN_ID 1
+#define SENDER_ID 2
 #define UNUSED_FLAG 64
 
 static void
@@ -33,6 +34,20 @@ walk_entries(const PeerMessage *message)
 }
 
 static void
+check_compact_round_trip(Bytes head, Bytes body, const PeerMessage *message)
+{
+	static alignas(8) uint8_t buffer[PEER_COMPACT_FRAME_MAX];
+	static uint8_t compact[PEER_COMPACT_HEAD_MAX + PEER_COMPACT_FRAME_MAX];
+	size_t length = peer_frame_compact(head, compact);
+	Bytes frame = {compact, length + body.length};
+
+	memcpy(compact + length, body.data, body.length);
+	Check(peer_frame_expand(&frame, message->raft.from, message->raft.to, buffer) == RUSD_OK);
+	Check(frame.length == head.length + body.length);
+	Check(memcmp(frame.data, head.data, frame.length) == 0);
+}
+
+static void
 check_round_trip(const uint8_t *bytes, size_t size, const PeerMessage *message)
 {
 	Bytes body = message->kind == PEER_RAFT ? message->entries : message->payload;
@@ -43,6 +58,8 @@ check_round_trip(const uint8_t *bytes, size_t size, const PeerMessage *message)
 	((PeerFrame *) head)->flags |= bytes[offsetof(PeerFrame, flags)] & UNUSED_FLAG;
 	peer_frame_seal(head, length, body);
 	Check(memcmp(head, bytes, length) == 0);
+	if (size <= PEER_COMPACT_FRAME_MAX)
+		check_compact_round_trip((Bytes){bytes, length}, body, message);
 }
 
 static void
@@ -60,8 +77,8 @@ receive(const uint8_t *bytes, size_t size)
 		walk_entries(&message);
 }
 
-int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void
+receive_full(const uint8_t *data, size_t size)
 {
 	uint8_t *bytes = malloc(Max(size, 1));
 	PeerFrame *frame = (PeerFrame *) bytes;
@@ -83,5 +100,22 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		Check(peer_frame_unseal(bytes, size) == RUSD_DAMAGED);
 	}
 	free(bytes);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	static alignas(8) uint8_t buffer[PEER_COMPACT_FRAME_MAX];
+	Bytes frame = {data, size};
+
+	receive_full(data, size);
+	if (peer_frame_expand(&frame, SENDER_ID, OWN_ID, buffer) == RUSD_OK && frame.data == buffer)
+	{
+		const PeerFrame *header = (const PeerFrame *) buffer;
+
+		Check(header->length == frame.length && frame.length <= sizeof(buffer));
+		Check(header->from == SENDER_ID && header->to == OWN_ID);
+		receive_full(frame.data, frame.length);
+	}
 	return 0;
 }

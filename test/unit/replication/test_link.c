@@ -136,6 +136,100 @@ damaged_frames_are_refused(void **state)
 	assert_int_equal(peer_frame_decode(bytes, length, &said), RUSD_INVALID);
 }
 
+static alignas(8) uint8_t full_frame[PEER_COMPACT_FRAME_MAX], expanded[PEER_COMPACT_FRAME_MAX];
+static uint8_t compact_frame[PEER_COMPACT_HEAD_MAX + PEER_COMPACT_FRAME_MAX];
+
+/* Seals full_frame, and returns its compact form. */
+static Bytes
+make_compact(uint32_t head_length, uint32_t body_length)
+{
+	size_t length;
+
+	peer_frame_seal(full_frame, head_length, (Bytes){full_frame + head_length, body_length});
+	length = peer_frame_compact((Bytes){full_frame, head_length}, compact_frame);
+	assert_in_range(length, 8, PEER_COMPACT_HEAD_MAX);
+	memcpy(compact_frame + length, full_frame + head_length, body_length);
+	return (Bytes){compact_frame, length + body_length};
+}
+
+static Status
+receive_frame(Bytes frame, uint64_t from, uint64_t to)
+{
+	Status status = peer_frame_expand(&frame, from, to, expanded);
+
+	return status == RUSD_OK ? peer_frame_unseal(frame.data, frame.length) : status;
+}
+
+static void
+any_frame_survives_the_compact_form(void **state)
+{
+	PeerFrame *frame = (PeerFrame *) (void *) full_frame;
+	uint64_t seed = 1;
+
+	(void) state;
+	fill(full_frame, sizeof(full_frame), seed);
+	for (uint32_t round = 0; round < 3000; round++)
+	{
+		uint8_t runs = (uint8_t) (round % (RAFT_MESSAGE_RUNS + 1));
+		uint32_t head = (uint32_t) (sizeof(*frame) + runs * sizeof(RaftRun));
+		uint32_t body = round % 100 == 99 ? PEER_COMPACT_FRAME_MAX - head : round % 100;
+
+		for (uint32_t at = 0; at < head; at += 8)
+		{
+			uint64_t shift = fixture_random(&seed) % 96;
+			uint64_t word = shift < 64 ? fixture_random(&seed) >> shift : 0;
+
+			memcpy(full_frame + at, round <= RAFT_MESSAGE_RUNS ? &(uint64_t){UINT64_MAX} : &word,
+				   8);
+		}
+		frame->run_count = runs;
+		frame->length = head + body;
+		assert_int_equal(receive_frame(make_compact(head, body), frame->from, frame->to), RUSD_OK);
+		assert_memory_equal(expanded, full_frame, head + body);
+		assert_int_equal(receive_frame((Bytes){full_frame, head + body}, frame->from, frame->to),
+						 RUSD_OK);
+	}
+}
+
+/* The example of doc/formats/peer.md. */
+static void
+compact_form_is_stable(void **state)
+{
+	PeerMessage fence = {
+		.kind = PEER_FENCE, .raft = {.from = OWN, .to = OTHER, .term = 2}, .number = 300};
+	Bytes frame = make_compact(peer_frame_encode(&fence, 0, full_frame), 0);
+
+	(void) state;
+	assert_int_equal(frame.length, 12);
+	assert_memory_equal(frame.data, full_frame, 4);
+	assert_memory_equal(frame.data + 4, "\x22\x40\x00\x80\x03\x02\xac\x02", 8);
+}
+
+static void
+corrupt_compact_frames_are_rejected(void **state)
+{
+	PeerMessage message = an_append();
+	uint64_t from = message.raft.from, to = message.raft.to;
+	uint32_t head = peer_frame_encode(&message, 16, full_frame);
+	Bytes frame = make_compact(head, 16);
+
+	(void) state;
+	for (size_t cut = 0; cut < frame.length; cut++)
+		assert_int_equal(receive_frame((Bytes){frame.data, cut}, from, to), RUSD_DAMAGED);
+	for (size_t bit = 0; bit < 8 * frame.length; bit++)
+	{
+		compact_frame[bit / 8] ^= (uint8_t) (1 << bit % 8);
+		assert_int_equal(receive_frame(frame, from, to), RUSD_DAMAGED);
+		compact_frame[bit / 8] ^= (uint8_t) (1 << bit % 8);
+	}
+	assert_int_equal(receive_frame(frame, from, to), RUSD_OK);
+	assert_int_equal(receive_frame(frame, from + 1, to), RUSD_DAMAGED);
+	assert_int_equal(receive_frame(frame, from, to + 1), RUSD_DAMAGED);
+	/* One byte more than the buffer holds. */
+	frame.length += PEER_COMPACT_FRAME_MAX + 1 - (head + 16);
+	assert_int_equal(peer_frame_expand(&frame, from, to, expanded), RUSD_DAMAGED);
+}
+
 /* ---- the ring from raft to a link -------------------------------------------------------------- */
 
 static void
@@ -898,6 +992,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(frames_tell_what_was_said),
 		cmocka_unit_test(damaged_frames_are_refused),
+		cmocka_unit_test(any_frame_survives_the_compact_form),
+		cmocka_unit_test(compact_form_is_stable),
+		cmocka_unit_test(corrupt_compact_frames_are_rejected),
 		cmocka_unit_test(messages_cross_the_ring_in_order),
 		cmocka_unit_test(raft_is_told_when_half_of_the_ring_is_free),
 		cmocka_unit_test(what_is_sent_goes_by_the_right_link),

@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "base/format/protobuf.h"
 #include "base/ipc/ring.h"
 #include "base/port/crc32c.h"
 #include "replication/consensus/peerframe.h"
@@ -155,6 +156,98 @@ peer_frame_unseal(const uint8_t *bytes, size_t length)
 		(frame->flags & (FRAME_MAY_BE_CUT | FRAME_MAY_CREATE)) != 0 || frame->depends_on != 0 ||
 		frame->log_begin != 0 || frame->log_end != 0)
 		return RUSD_DAMAGED;
+	return RUSD_OK;
+}
+
+/* ==== the compact form ==== */
+
+#define MASK_BIT(field) (UINT32_C(1) << offsetof(PeerFrame, field) / sizeof(uint64_t))
+#define COMPACT_MARK (UINT32_C(1) << 31)
+/* The words that a mask may name.  The receiver knows the others. */
+#define COMPACT_WORDS                                                                              \
+	((MASK_BIT(depends_on) - 1) & ~(MASK_BIT(crc) | MASK_BIT(from) | MASK_BIT(to)))
+#define HEADER_WORDS (sizeof(PeerFrame) / sizeof(uint64_t))
+
+typedef struct CompactPrefix
+{
+	uint32_t crc;
+	uint32_t mask; /* where the full form has its length */
+} CompactPrefix;
+
+/* A header and its runs. */
+typedef union HeadWords
+{
+	PeerFrame frame;
+	uint64_t words[PEER_FRAME_HEAD_MAX / sizeof(uint64_t)];
+} HeadWords;
+
+size_t
+peer_frame_compact(Bytes head, uint8_t compact[PEER_COMPACT_HEAD_MAX])
+{
+	CompactPrefix prefix = {.mask = COMPACT_MARK};
+	uint8_t *at = compact + sizeof(prefix);
+	HeadWords full;
+
+	memcpy(&full, head.data, head.length);
+	Assert(full.frame.length <= PEER_COMPACT_FRAME_MAX);
+	for (size_t i = 0; i < HEADER_WORDS; i++)
+	{
+		if ((COMPACT_WORDS >> i & 1) == 0 || full.words[i] == 0)
+			continue;
+		prefix.mask |= UINT32_C(1) << i;
+		at = put_varint(at, full.words[i]);
+	}
+	for (size_t i = HEADER_WORDS; i < head.length / sizeof(uint64_t); i++)
+		at = put_varint(at, full.words[i]);
+	prefix.crc = full.frame.crc;
+	memcpy(compact, &prefix, sizeof(prefix));
+	return (size_t) (at - compact);
+}
+
+static bool
+take_word(const uint8_t **at, const uint8_t *end, uint64_t *word)
+{
+	if (*at == end)
+		return false;
+	*word = varint_take(at, Min((size_t) (end - *at), VARINT_MAX));
+	return (*at)[-1] < 0x80;
+}
+
+Status
+peer_frame_expand(Bytes *frame, uint64_t from, uint64_t to, uint8_t buffer[PEER_COMPACT_FRAME_MAX])
+{
+	const uint8_t *at, *end = frame->data + frame->length;
+	HeadWords full = {.frame = {.from = from, .to = to}};
+	CompactPrefix prefix;
+	size_t head, body;
+
+	if (frame->length < sizeof(prefix))
+		return RUSD_DAMAGED;
+	memcpy(&prefix, frame->data, sizeof(prefix));
+	if (prefix.mask == frame->length)
+		return RUSD_OK;
+	if ((prefix.mask & ~COMPACT_WORDS) != COMPACT_MARK)
+		return RUSD_DAMAGED;
+
+	at = frame->data + sizeof(prefix);
+	for (size_t i = 0; i < HEADER_WORDS; i++)
+		if ((prefix.mask >> i & 1) != 0 && !take_word(&at, end, &full.words[i]))
+			return RUSD_DAMAGED;
+	if (full.frame.run_count > RAFT_MESSAGE_RUNS)
+		return RUSD_DAMAGED;
+	head = head_length(full.frame.run_count);
+	for (size_t i = HEADER_WORDS; i < head / sizeof(uint64_t); i++)
+		if (!take_word(&at, end, &full.words[i]))
+			return RUSD_DAMAGED;
+	body = (size_t) (end - at);
+	if (body > PEER_COMPACT_FRAME_MAX - head)
+		return RUSD_DAMAGED;
+
+	full.frame.crc = prefix.crc;
+	full.frame.length = (uint32_t) (head + body);
+	memcpy(buffer, &full, head);
+	memcpy(buffer + head, at, body);
+	*frame = (Bytes){buffer, head + body};
 	return RUSD_OK;
 }
 

@@ -191,8 +191,10 @@ welcome(Acceptor *acceptor)
 {
 	const PeerHello *hello = &acceptor->hello;
 	char request_max[16], level[16];
-	const NetLinkField answer[] = {
-		{PEER_REQUEST_MAX, request_max}, {PEER_LEVEL, level}, {PEER_BORROWS, "1"}};
+	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max},
+								   {PEER_LEVEL, level},
+								   {PEER_BORROWS, "1"},
+								   {PEER_COMPACT, "1"}};
 
 	acceptor->is_accepted = true;
 	acceptor->wire->disk_bound_peer = acceptor->is_control ? 0 : hello->from;
@@ -335,19 +337,35 @@ backlog_drain(Acceptor *acceptor)
 	acceptor->wire->is_paused = message != NULL;
 }
 
+/* [peer-5] Returns the full form of a frame, valid until the next call, or NULL if it is corrupt. */
+static const PeerFrame *
+verify_frame(const PeerHello *hello, Bytes bytes)
+{
+	void *buffer = LARGE_STATIC(uint64_t[PEER_COMPACT_FRAME_MAX / sizeof(uint64_t)]);
+	const PeerFrame *frame;
+
+	if (peer_frame_expand(&bytes, hello->from, hello->to, buffer) != RUSD_OK ||
+		peer_frame_unseal(bytes.data, bytes.length) != RUSD_OK)
+		return NULL;
+	frame = (const PeerFrame *) (const void *) bytes.data;
+	if (frame->kind >= PEER_KIND_COUNT || frame->from != hello->from || frame->to != hello->to)
+		return NULL;
+	return frame;
+}
+
 static void
 peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 {
 	Acceptor *acceptor = arg;
-	const PeerFrame *frame = (const PeerFrame *) (const void *) data;
-	ProposalPiece piece = {.total_length = (uint32_t) length};
+	const PeerFrame *frame;
+	ProposalPiece piece;
 	uint32_t offset = 0;
 
 	acceptor->has_received = acceptor->serves;
 	if (acceptor->wire->is_lost || !acceptor->is_accepted || acceptor->serves)
 		return;
-	if (peer_frame_unseal(data, length) != RUSD_OK || frame->kind >= PEER_KIND_COUNT ||
-		frame->from != acceptor->hello.from || frame->to != acceptor->hello.to)
+	frame = verify_frame(&acceptor->hello, (Bytes){data, length});
+	if (frame == NULL)
 	{
 		count_peer(my_area, PEER_RECEIVED_FAILURES, 1);
 		log_warn("closed a peer connection: a message was corrupt or named the wrong sender",
@@ -362,9 +380,10 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		acceptor->wire->is_lost = true;
 		return;
 	}
+	piece = (ProposalPiece){.total_length = frame->length};
 	if (!STAILQ_EMPTY(&acceptor->backlog) ||
-		!proposal_put(&acceptor->writer, &piece, data, &offset))
-		backlog_add(acceptor, &piece, data, offset);
+		!proposal_put(&acceptor->writer, &piece, (const uint8_t *) frame, &offset))
+		backlog_add(acceptor, &piece, (const uint8_t *) frame, offset);
 	acceptor->must_wake |=
 		frame->kind != PEER_RAFT || !peer_message_can_wait(my_shm, frame->raft_kind, frame->term,
 														   (frame->flags & FRAME_REJECT) != 0);

@@ -165,9 +165,9 @@ peer_hello_has_data(const NetLinkField *fields, uint32_t count, char *urls, size
 }
 
 bool
-peer_answer_borrows(const NetLinkField *fields, uint32_t count)
+peer_answer_offers(const NetLinkField *fields, uint32_t count, const char *feature)
 {
-	return strcmp(hello_find_field(fields, count, PEER_BORROWS), "1") == 0;
+	return strcmp(hello_find_field(fields, count, feature), "1") == 0;
 }
 
 uint32_t

@@ -60,6 +60,7 @@ typedef struct PeerWire
 	/* The member at the other end, if its process does disk I/O between pings; otherwise 0. */
 	uint64_t disk_bound_peer;
 	bool is_paused;       /* backpressure: nothing is read, but pings are still sent */
+	bool sends_compact;   /* the peer has offered PEER_COMPACT on this connection */
 	bool is_lost;         /* the connection has to be closed */
 	HistoryIdentity sent; /* what the hello of a dialled connection has said */
 	uint64_t credentials; /* identifies both ends' certificates; 0 unless dialled with TLS */
@@ -123,6 +124,8 @@ typedef struct PeerHello
 
 /* The name of a field in the answer to a hello: the member can use a connection that is lent. */
 #define PEER_BORROWS "rusd-borrows"
+/* Likewise: the member reads compact frames. */
+#define PEER_COMPACT "rusd-compact"
 
 /* The gRPC code FAILED_PRECONDITION.  It is sent if peer_hello_refusal() has returned a reason. */
 #define PEER_CODE_OTHER 9
@@ -147,8 +150,8 @@ extern void peer_hello_make(PeerHelloText *text, uint64_t to, const char *urls,
 extern Status peer_hello_read(const NetLinkField *fields, uint32_t count, PeerHello *hello);
 /* Returns the value of PEER_REQUEST_MAX in an answer, or 0 if it is missing. */
 extern uint32_t peer_answer_request_max(const NetLinkField *fields, uint32_t count);
-/* Can the other side use connections that this member lends it? */
-extern bool peer_answer_borrows(const NetLinkField *fields, uint32_t count);
+/* `feature` is PEER_BORROWS or PEER_COMPACT. */
+extern bool peer_answer_offers(const NetLinkField *fields, uint32_t count, const char *feature);
 extern uint32_t peer_level_of(const NetLinkField *fields, uint32_t count);
 /* Returns false if the level is below the one that the cluster uses. */
 extern bool peer_level_suffices(uint32_t level);

@@ -84,6 +84,7 @@ typedef struct Welcome
 	uint32_t level;
 	uint32_t request_max;
 	bool borrows;
+	bool reads_compact;
 } Welcome;
 
 /* The state of a link's second stream while the link moves: first the next, then the previous one. */
@@ -124,6 +125,19 @@ typedef struct Sender
 	Assembly assembly; /* the message from raft that is being put together */
 	AssemblyMemory memory;
 } Sender;
+
+/* Seals a frame and queues it. */
+static void
+queue_frame(const PeerWire *wire, uint8_t *head, uint32_t head_length, Bytes body)
+{
+	uint8_t compact[PEER_COMPACT_HEAD_MAX];
+	Bytes parts[2] = {{head, head_length}, body};
+
+	peer_frame_seal(head, head_length, body);
+	if (wire->sends_compact && head_length + body.length <= PEER_COMPACT_FRAME_MAX)
+		parts[0] = (Bytes){compact, peer_frame_compact(parts[0], compact)};
+	(void) net_link_put(wire->link, parts, lengthof(parts));
+}
 
 /* ---- the entries of an APPEND ---------------------------------------------------------------- */
 
@@ -267,11 +281,11 @@ sender_gather(Entries *entries, const RaftMessage *message, uint64_t index, uint
 /* Sends the part of the message that has the entries from `index` to `last`. */
 static void
 put_part(const Entries *entries, const RaftMessage *message, uint64_t index, uint64_t last,
-		 NetLink *link)
+		 const PeerWire *wire)
 {
 	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
 	PeerMessage part = {.kind = PEER_RAFT, .raft = *message};
-	Bytes parts[2] = {{head, 0}, {entries->bytes, entries->length}};
+	Bytes body = {entries->bytes, entries->length};
 
 	part.raft.index = index - 1;
 	part.raft.log_term = term_of(message, index - 1);
@@ -286,9 +300,7 @@ put_part(const Entries *entries, const RaftMessage *message, uint64_t index, uin
 			part.raft.runs[part.raft.run_count++] =
 				(RaftRun){Max(run->first_index, index), run->term};
 	}
-	parts[0].length = peer_frame_encode(&part, (uint32_t) entries->length, head);
-	peer_frame_seal(head, (uint32_t) parts[0].length, parts[1]);
-	(void) net_link_put(link, parts, 2);
+	queue_frame(wire, head, peer_frame_encode(&part, (uint32_t) body.length, head), body);
 }
 
 /*
@@ -296,7 +308,7 @@ put_part(const Entries *entries, const RaftMessage *message, uint64_t index, uin
  * *index.  If message->may_be_cut is true, sends only one frame.
  */
 static Status
-send_frames(Entries *entries, const RaftMessage *message, uint64_t *index, NetLink *link)
+send_frames(Entries *entries, const RaftMessage *message, uint64_t *index, const PeerWire *wire)
 {
 	Status status = sender_find_first(entries, message, *index);
 
@@ -307,7 +319,7 @@ send_frames(Entries *entries, const RaftMessage *message, uint64_t *index, NetLi
 		status = sender_gather(entries, message, *index, &next);
 		if (status != RUSD_OK)
 			break;
-		put_part(entries, message, *index, next - 1, link);
+		put_part(entries, message, *index, next - 1, wire);
 		*index = next;
 		if (message->may_be_cut)
 			break;
@@ -322,12 +334,12 @@ send_frames(Entries *entries, const RaftMessage *message, uint64_t *index, NetLi
  * reported the failure to the walwriter [wal-11].
  */
 static void
-send_entries(Entries *entries, const RaftMessage *message, NetLink *link)
+send_entries(Entries *entries, const RaftMessage *message, const PeerWire *wire)
 {
 	uint64_t index = message->index + 1;
 	Status status;
 
-	while ((status = send_frames(entries, message, &index, link)) == RUSD_AGAIN)
+	while ((status = send_frames(entries, message, &index, wire)) == RUSD_AGAIN)
 		drop_reader(entries);
 	if (status == RUSD_OK)
 		return;
@@ -380,20 +392,18 @@ send_message(Sender *sender, const uint8_t *bytes, uint32_t length)
 {
 	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
 	PeerMessage message;
-	Bytes parts[2];
+	uint32_t head_length;
 
 	Check(peer_frame_decode(bytes, length, &message) == RUSD_OK);
 	if (message.kind == PEER_RAFT && message.raft.kind == MESSAGE_APPEND &&
 		message.raft.last_index > message.raft.index)
 	{
-		send_entries(&sender->entries, &message.raft, sender->wire.link);
+		send_entries(&sender->entries, &message.raft, &sender->wire);
 		return;
 	}
-	parts[1] = message.payload;
-	parts[0] = (Bytes){head, length - parts[1].length};
-	memcpy(head, bytes, parts[0].length);
-	peer_frame_seal(head, (uint32_t) parts[0].length, parts[1]);
-	(void) net_link_put(sender->wire.link, parts, 2);
+	head_length = length - (uint32_t) message.payload.length;
+	memcpy(head, bytes, head_length);
+	queue_frame(&sender->wire, head, head_length, message.payload);
 }
 
 static void
@@ -483,7 +493,8 @@ read_welcome(const NetLinkField *fields, uint32_t count)
 {
 	return (Welcome){.level = peer_level_of(fields, count),
 					 .request_max = peer_answer_request_max(fields, count),
-					 .borrows = peer_answer_borrows(fields, count)};
+					 .borrows = peer_answer_offers(fields, count, PEER_BORROWS),
+					 .reads_compact = peer_answer_offers(fields, count, PEER_COMPACT)};
 }
 
 /* Tells the other processes about the link's new connection. */
@@ -502,6 +513,7 @@ publish_connection(Sender *sender, const Welcome *welcome)
 					(sender->wire.stream.has_tls || tls_contexts_get(TLS_PEERS) == NULL);
 
 	sender->level = welcome->level;
+	sender->wire.sends_compact = welcome->reads_compact;
 	atomic_store_explicit(&my_area->link_request_max, welcome->request_max, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_level, welcome->level, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_credentials, sender->wire.credentials,

@@ -10,7 +10,8 @@
  *
  * All numbers are little-endian, as in all formats of rusd.  A member refuses a link if the other
  * side speaks another PEER_PROTOCOL.  Raise that number with every change of this file, of
- * RaftMessageKind, PeerMessageKind or Status, or of the encoding of entries.
+ * RaftMessageKind, PeerMessageKind or Status, or of the encoding of entries, unless the hello
+ * negotiates it.
  *
  * src/include/replication/consensus/peerframe.h
  */
@@ -104,6 +105,22 @@ extern Status peer_frame_decode(const uint8_t *bytes, size_t length, PeerMessage
 extern void peer_frame_seal(void *head, uint32_t head_length, Bytes body);
 /* Checks a frame from the wire.  Returns RUSD_DAMAGED if it has changed since peer_frame_seal(). */
 extern Status peer_frame_unseal(const uint8_t *bytes, size_t length);
+
+/*
+ * The compact form (doc/formats/peer.md) is for frames up to this length.  The receiver copies them
+ * once more, and a longer frame would shrink by less than 1%.
+ */
+#define PEER_COMPACT_FRAME_MAX (16 * 1024)
+#define PEER_COMPACT_HEAD_MAX (PEER_FRAME_HEAD_MAX / 8 * 10) /* each word as the longest varint */
+
+/* Writes the compact form of a sealed head, and returns its length.  The caller appends the body. */
+extern size_t peer_frame_compact(Bytes head, uint8_t compact[PEER_COMPACT_HEAD_MAX]);
+/*
+ * If *frame is compact, rebuilds its full form in `buffer`, which is 8-aligned, and points *frame to
+ * it.  Returns RUSD_DAMAGED if it has neither form.  peer_frame_unseal() must follow.
+ */
+extern Status peer_frame_expand(Bytes *frame, uint64_t from, uint64_t to,
+								uint8_t buffer[PEER_COMPACT_FRAME_MAX]);
 
 /* The largest frame in a cluster whose proposals have at most request_max bytes. */
 static inline uint32_t

@@ -51,7 +51,7 @@ test_tokens_EXTRA := test/unit/fixtures/ipc_fixture.o
 test_latch_LIBS := -pthread
 test_ring_LIBS := -pthread
 test_publish_LIBS := -pthread
-test_interest_LIBS := -pthread
+test_interest_LIBS := -pthread -Wl,--wrap=kill
 test_leases_LIBS := -pthread
 test_tokens_LIBS := -pthread
 UNIT_TESTS += test_shown

@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 #include <sched.h>
+#include <signal.h>
 
 #include "base/ipc/area.h"
 #include "base/ipc/latch.h"
@@ -353,6 +354,65 @@ was_woken(World *world, const Watcher *watcher)
 
 	latch_reset(&world->shm->latches[watcher->slot]);
 	return woken;
+}
+
+#define PIDS (LATCH_BATCH_PIDS + 10)
+
+/* Signals are counted and not sent.  If `world` is set, all its latches must be set before. */
+static struct
+{
+	const World *world;
+	int to[PIDS];
+} signals;
+
+extern int __wrap_kill(pid_t pid, int number);
+
+int
+__wrap_kill(pid_t pid, int number)
+{
+	assert_int_equal(number, SIGURG);
+	assert_in_range(pid, 2, PIDS - 1);
+	signals.to[pid]++;
+	for (int i = 0; i < BACKENDS && signals.world != NULL; i++)
+		assert_true(is_woken(signals.world, &signals.world->watchers[i]));
+	return 0;
+}
+
+static void
+pooled_backend_gets_one_signal_per_batch(void **state)
+{
+	World *world = begin_world(0);
+
+	(void) state;
+	for (int i = 0; i < BACKENDS; i++)
+	{
+		Watcher *watcher = &world->watchers[i];
+
+		(void) add(watcher, "key", "");
+		show_and_take(world, watcher);
+		atomic_store(&world->shm->latches[watcher->slot].pid, 2 + i % 2);
+		atomic_store(&world->shm->latches[watcher->slot].sleeping, LATCH_SLEEPS_POOLED);
+	}
+	signals = (__typeof__(signals)){.world = world};
+	put(world, "key");
+	signals.world = NULL;
+	assert_int_equal(signals.to[2], 1);
+	assert_int_equal(signals.to[3], 1);
+	end_world(world);
+}
+
+static void
+batch_survives_invalid_and_excess_pids(void **state)
+{
+	LatchBatch batch = {0};
+
+	(void) state;
+	memset(&signals, 0, sizeof(signals));
+	for (int pid = -2; pid < PIDS; pid++)
+		latch_batch_set(&batch, &(Latch){.sleeping = LATCH_SLEEPS_POOLED, .pid = pid});
+	latch_batch_wake(&batch);
+	for (int pid = 2; pid < PIDS; pid++)
+		assert_int_equal(signals.to[pid], 1);
 }
 
 static void
@@ -810,6 +870,8 @@ main(void)
 		cmocka_unit_test(long_keys_are_never_missed),
 		cmocka_unit_test(more_ranges_than_places_are_joined),
 		cmocka_unit_test(equal_watches_cost_the_applier_nothing),
+		cmocka_unit_test(pooled_backend_gets_one_signal_per_batch),
+		cmocka_unit_test(batch_survives_invalid_and_excess_pids),
 		cmocka_unit_test(few_ranges_overlap),
 		cmocka_unit_test(who_has_not_read_is_not_woken_again),
 		cmocka_unit_test(what_is_unsent_holds_compactions_whoever_noted_it),

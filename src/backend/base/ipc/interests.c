@@ -509,6 +509,8 @@ interests_note(Interests *interests)
 void
 interests_wake(Interests *interests)
 {
+	LatchBatch batch = {0};
+
 	for (uint32_t i = 0; i < interests->due_count; i++)
 	{
 		uint32_t slot = interests->due[i];
@@ -519,10 +521,11 @@ interests_wake(Interests *interests)
 		if (listener->woken <= seen_by(interests, slot))
 		{
 			listener->woken = listener->noted;
-			latch_set(&interests->shm->latches[slot]);
+			latch_batch_set(&batch, &interests->shm->latches[slot]);
 		}
 		listener->first = 0;
 	}
+	latch_batch_wake(&batch);
 	interests->due_count = 0;
 }
 

@@ -125,30 +125,84 @@ latch_init(Latch *latch, bool use_signal)
 	atomic_store(&latch->pid, use_signal ? getpid() : 0);
 }
 
-void
-latch_set(Latch *latch)
+/* Sets the word, and returns Latch.sleeping. */
+static inline uint32_t
+set_word(Latch *latch)
 {
-	int32_t pid;
-	int saved;
-
 	/*
 	 * Both operations must be sequentially consistent.  On arm64 an exchange alone does not keep a
 	 * later load behind it.
 	 */
 	atomic_exchange_explicit(&latch->word, 1, memory_order_seq_cst);
-	if (atomic_load_explicit(&latch->sleeping, memory_order_seq_cst) == 0)
-		return;
-	saved = errno;
-	pid = atomic_load_explicit(&latch->pid, memory_order_relaxed);
-	if (pid == 0)
-		syscall(SYS_futex, (uint32_t *) &latch->word, FUTEX_WAKE, 1, NULL, NULL, 0);
+	return atomic_load_explicit(&latch->sleeping, memory_order_seq_cst);
+}
+
+static void
+signal_owner(int32_t pid)
+{
 	/*
 	 * Backends can write `pid`.  With 0 or less, kill() would signal a whole group or all
 	 * processes, and with 1 it would signal init.
 	 */
-	else if (pid > 1)
+	if (pid > 1)
 		kill(pid, SIGURG);
+}
+
+static void
+wake_owner(Latch *latch)
+{
+	int32_t pid = atomic_load_explicit(&latch->pid, memory_order_relaxed);
+	int saved = errno;
+
+	if (pid == 0)
+		syscall(SYS_futex, (uint32_t *) &latch->word, FUTEX_WAKE, 1, NULL, NULL, 0);
+	else
+		signal_owner(pid);
 	errno = saved;
+}
+
+void
+latch_set(Latch *latch)
+{
+	if (set_word(latch) != 0)
+		wake_owner(latch);
+}
+
+/* Returns false if the batch is full. */
+static bool
+batch_add(LatchBatch *batch, int32_t pid)
+{
+	for (uint32_t i = 0; i < batch->count; i++)
+		if (batch->pids[i] == pid)
+			return true;
+	if (batch->count == lengthof(batch->pids))
+		return false;
+	batch->pids[batch->count++] = pid;
+	return true;
+}
+
+/*
+ * The signal follows all stores of the batch, and its receiver checks all its latches, so no wakeup
+ * is lost.  For the same reason, a false pid in one latch cannot suppress the wakeup of another.
+ */
+void
+latch_batch_set(LatchBatch *batch, Latch *latch)
+{
+	uint32_t sleeping = set_word(latch);
+
+	if (sleeping == LATCH_SLEEPS_POOLED &&
+		batch_add(batch, atomic_load_explicit(&latch->pid, memory_order_relaxed)))
+		return;
+	if (sleeping != 0)
+		wake_owner(latch);
+}
+
+void
+latch_batch_wake(LatchBatch *batch)
+{
+	for (uint32_t i = 0; i < batch->count; i++)
+		signal_owner(batch->pids[i]);
+	batch->count = 0;
 }
 
 void
@@ -285,7 +339,7 @@ latch_wait_epoll(Latch *const *latches, uint32_t count, int epoll, struct epoll_
 	int ready;
 
 	for (uint32_t i = 0; i < armed; i++)
-		atomic_store_explicit(&latches[i]->sleeping, 1, memory_order_relaxed);
+		atomic_store_explicit(&latches[i]->sleeping, LATCH_SLEEPS_POOLED, memory_order_relaxed);
 	/* One fence orders all the stores before all the loads. */
 	atomic_thread_fence(memory_order_seq_cst);
 	for (uint32_t i = 0; i < armed && timeout_ms != 0; i++)

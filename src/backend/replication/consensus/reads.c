@@ -6,6 +6,7 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/latch.h"
 #include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
@@ -145,18 +146,25 @@ static void
 answer_reads(Consensus *c, const RaftReadReady *read)
 {
 	Reads *reads = &c->reads;
+	LatchBatch batch = {0};
 	uint32_t done = 0;
 
 	for (; done < reads->asked; done++)
 	{
 		const Waiter *waiter = &reads->list[done];
+		Reply reply = {.sequence = waiter->sequence,
+					   .generation = waiter->generation,
+					   .status = RUSD_OK,
+					   .value = read->index};
 
 		/* Ids start at a random number in each incarnation, and may wrap around. */
 		if (reads->attempt - read->read_id > reads->attempt - waiter->attempt)
 			break;
 		answers_owe(c, waiter->slot, waiter->generation, -1);
-		answers_give(c, waiter->slot, waiter->generation, waiter->sequence, RUSD_OK, read->index);
+		answers_put(c, waiter->slot, &reply);
+		latch_batch_set(&batch, &c->shm->latches[waiter->slot]);
 	}
+	latch_batch_wake(&batch);
 	if (done == 0)
 		return;
 	reads->count -= done;

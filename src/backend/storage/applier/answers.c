@@ -119,6 +119,7 @@ void
 answers_send(Applier *applier)
 {
 	const RootState *root = store_root(applier->store);
+	LatchBatch batch = {0};
 
 	for (uint32_t i = 0; i < applier->answer_count; i++)
 	{
@@ -135,8 +136,9 @@ answers_send(Applier *applier)
 	for (uint32_t i = 0; i < applier->answer_count; i++)
 	{
 		if (i == 0 || applier->answers[i].slot != applier->answers[i - 1].slot)
-			reply_wake(applier->shm, applier->answers[i].slot);
+			latch_batch_set(&batch, &applier->shm->latches[applier->answers[i].slot]);
 	}
+	latch_batch_wake(&batch);
 	applier->answer_count = 0;
 }
 
@@ -206,7 +208,7 @@ slots_forget_dead(Applier *applier)
 }
 
 static void
-wake_if_reached(Applier *applier, uint32_t slot, uint64_t applied)
+wake_if_reached(Applier *applier, uint32_t slot, uint64_t applied, LatchBatch *batch)
 {
 	Shm *shm = applier->shm;
 	uint64_t wanted;
@@ -218,7 +220,7 @@ wake_if_reached(Applier *applier, uint32_t slot, uint64_t applied)
 	if (wanted == 0)
 		return;
 	if (wanted <= applied)
-		latch_set(&shm->latches[slot]);
+		latch_batch_set(batch, &shm->latches[slot]);
 	else
 		marks_set(shm->applied_marks, slot);
 }
@@ -234,6 +236,7 @@ waiters_wake(Applier *applier, bool all)
 	Shm *shm = applier->shm;
 	uint64_t applied = atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed);
 	uint64_t marked[MARK_WORDS];
+	LatchBatch batch = {0};
 	uint32_t words = 0;
 	uint32_t word = 0;
 	uint64_t bits;
@@ -248,12 +251,11 @@ waiters_wake(Applier *applier, bool all)
 	for (word = 0; word < words; word++)
 	{
 		for (bits = marked[word]; bits != 0; bits &= bits - 1)
-			wake_if_reached(applier, word * 64 + (uint32_t) __builtin_ctzll(bits), applied);
+			wake_if_reached(applier, word * 64 + (uint32_t) __builtin_ctzll(bits), applied, &batch);
 	}
-	if (!all)
-		return;
 	/* Looks at all live slots, because a broken backend can delete the marks of others. */
-	for (uint32_t slot = slot_next_live(shm, 0); slot < MAX_SLOTS;
+	for (uint32_t slot = all ? slot_next_live(shm, 0) : MAX_SLOTS; slot < MAX_SLOTS;
 		 slot = slot_next_live(shm, slot + 1))
-		wake_if_reached(applier, slot, applied);
+		wake_if_reached(applier, slot, applied, &batch);
+	latch_batch_wake(&batch);
 }

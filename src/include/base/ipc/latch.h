@@ -32,6 +32,9 @@
 
 #include "base/ipc/waitevent.h"
 
+/* Latch.sleeping of an owner that waits for several latches.  It is 1 for others. */
+#define LATCH_SLEEPS_POOLED 2
+
 typedef struct Latch
 {
 	cache_aligned _Atomic uint32_t word; /* the futex word; 1: the latch is set */
@@ -51,6 +54,23 @@ extern void latch_init(Latch *latch, bool use_signal);
 
 /* Any process may call this, even in a signal handler. */
 extern void latch_set(Latch *latch);
+
+/* Enough for all slots at 256 per process.  Further processes get a signal for each latch. */
+#define LATCH_BATCH_PIDS 64
+
+/* The pooled backends that are owed a signal.  It starts with count = 0. */
+typedef struct LatchBatch
+{
+	uint32_t count;
+	int32_t pids[LATCH_BATCH_PIDS];
+} LatchBatch;
+
+/*
+ * Like latch_set(), but a pooled backend is signalled only once, by latch_batch_wake().  Woken at its
+ * first latch, it would preempt the caller and serve one connection per wakeup.
+ */
+extern void latch_batch_set(LatchBatch *batch, Latch *latch);
+extern void latch_batch_wake(LatchBatch *batch);
 
 /* Only the owner may call this. */
 extern void latch_reset(Latch *latch);

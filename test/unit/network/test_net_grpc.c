@@ -6,8 +6,11 @@
  */
 #include "rusd.h"
 
+#include <unistd.h>
+
 #include "network/net/grpc_frame.h"
 
+#include "../../../src/backend/network/net/net_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/net_peer.h"
 
@@ -53,6 +56,36 @@ unary_call_is_answered(void **state)
 	assert_int_equal(peer->closed_calls, 4);
 	assert_int_equal(net_session_streams(peer->server), 0);
 	assert_string_equal(net_session_protocol(peer->server), "h2");
+}
+
+static void
+idle_connection_holds_no_buffers(void **state)
+{
+	uint8_t *middle;
+
+	(void) state;
+	peer_init(peer, NULL);
+	peer->on_call = keep_call;
+	(void) peer_unary(peer, "hello", 5);
+	assert_null(peer->server->mem.slabs);
+	assert_non_null(peer->server->mem.frame_buffer);
+	middle = (uint8_t *) peer->server->mem.frame_buffer + 8192;
+	*middle = 1;
+
+	/* The buffer stays while there is output. */
+	peer->on_call = NULL;
+	peer->deaf = true;
+	(void) peer_unary(peer, "hello", 5);
+	net_session_trim(peer->server);
+	assert_int_equal(*middle, 1);
+
+	peer->deaf = false;
+	peer_pump(peer);
+	net_session_trim(peer->server);
+	if (sysconf(_SC_PAGESIZE) == 4096)
+		assert_int_equal(*middle, 0);
+	for (int i = 0; i < 40; i++)
+		assert_ok(peer_unary(peer, "hello", 5), "hello", 5);
 }
 
 static void
@@ -947,6 +980,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(unary_call_is_answered),
+		TEST(idle_connection_holds_no_buffers),
 		TEST(bytes_may_come_one_by_one),
 		TEST(message_may_come_in_many_frames),
 		TEST(answer_may_come_later),

@@ -17,7 +17,6 @@
 #include "rusd.h"
 
 #include <malloc.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -34,6 +33,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 #include "base/ipc/terminate.h"
+#include "base/port/discard.h"
 #include "base/port/proc.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -521,24 +521,11 @@ see_other_file(Session *session)
 			 LOG_TEXT("remote-addr", session->from->peer));
 }
 
-/* Gives the whole pages in this memory back to the kernel.  They are zero when they are next used. */
-static void
-give_pages_back(const void *memory, size_t length)
-{
-	uintptr_t page = (uintptr_t) sysconf(_SC_PAGESIZE);
-	uintptr_t begin = AlignUp((uintptr_t) memory, page);
-	uintptr_t end = ((uintptr_t) memory + length) & ~(page - 1);
-
-	/* Pages that the stack has not reached are no error. */
-	if (begin < end)
-		(void) madvise((void *) begin, end - begin, MADV_DONTNEED);
-}
-
 /* If this function were inlined, its frame would have the variables of its caller, too. */
 static __attribute__((noinline)) void
 give_stack_back(void)
 {
-	give_pages_back((uint8_t *) __builtin_frame_address(0) - STACK_KEPT - STACK_GIVEN, STACK_GIVEN);
+	discard_pages((uint8_t *) __builtin_frame_address(0) - STACK_KEPT - STACK_GIVEN, STACK_GIVEN);
 }
 
 void
@@ -549,8 +536,8 @@ session_trim_process(void)
 	store_drop_clearing_index();
 	store_drop_decoder();
 	(void) malloc_trim(0);
-	give_pages_back(rpc_scratch, sizeof(rpc_scratch));
-	give_pages_back(in_buffer, sizeof(in_buffer));
+	discard_pages(rpc_scratch, sizeof(rpc_scratch));
+	discard_pages(in_buffer, sizeof(in_buffer));
 	give_stack_back();
 }
 
@@ -567,7 +554,7 @@ give_memory_back(Session *session)
 	if (session->is_pooled)
 		return;
 	if (session->unsent_length == 0)
-		give_pages_back(out_buffer, sizeof(out_buffer));
+		discard_pages(out_buffer, sizeof(out_buffer));
 	session_trim_process();
 }
 

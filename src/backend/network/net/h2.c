@@ -311,9 +311,11 @@ h2_begin(NetSession *session)
 	h2->first_deadline_ns = UINT64_MAX;
 	h2->settings_left = SETTINGS_BURST;
 	h2->settings_refill_ns = session->now_ns;
+	session->mem.is_starting = true;
 	if (callbacks != NULL && option != NULL)
 		result =
 			nghttp2_session_server_new3(&h2->ng, callbacks, session, option, &session->mem.table);
+	session->mem.is_starting = false;
 	nghttp2_session_callbacks_del(callbacks);
 	nghttp2_option_del(option);
 	if (result == 0)

@@ -5,14 +5,19 @@
  * For backends.  nghttp2 gets blocks of a few sizes, cut from slabs that the session's budget pays
  * for.  Each block has a header of 16 bytes with its size class.  Slabs are freed only together
  * with the session.  So a connection keeps as much memory as it needed at its busiest.  Blocks that
- * are too large for the classes are freed at once.
+ * are too large for the classes are freed at once.  So are all blocks until the connection has had a
+ * few streams: slabs pay off only with reuse, and a client that just watches would leave them empty.
  *
  * src/backend/network/net/mem.c
  */
 #include "rusd.h"
 
+#include "base/port/discard.h"
 #include "net_int.h"
 
+#define STREAMS_WITHOUT_SLABS 16
+/* nghttp2's frame buffer has room for a header, a padding length and the longest payload. */
+#define FRAME_BUFFER_BYTES (FRAME_HEADER_BYTES + 1 + 16384)
 #define SLAB_FIRST (8 * 1024)
 #define SLAB_NEXT (16 * 1024)
 /* A new stream is accepted only if this much memory is left, which is more than a stream needs. */
@@ -74,6 +79,8 @@ void
 mem_destroy(NetMem *mem)
 {
 	Check(mem->large_bytes == 0);
+	if (mem->is_slab_reserved)
+		mem->budget->give(mem->budget, SLAB_FIRST);
 	for (MemSlab *slab = mem->slabs, *next; slab != NULL; slab = next)
 	{
 		next = slab->next;
@@ -83,14 +90,22 @@ mem_destroy(NetMem *mem)
 	mem->slabs = NULL;
 }
 
+void
+mem_trim(NetMem *mem)
+{
+	if (mem->frame_buffer != NULL)
+		discard_pages(mem->frame_buffer, FRAME_BUFFER_BYTES);
+}
+
 static bool
 add_slab(NetMem *mem)
 {
 	size_t size = mem->slabs == NULL ? SLAB_FIRST : SLAB_NEXT;
 	MemSlab *slab;
 
-	if (!mem->budget->take(mem->budget, size))
+	if (!mem->is_slab_reserved && !mem->budget->take(mem->budget, size))
 		return false;
+	mem->is_slab_reserved = false;
 	slab = malloc(size);
 	if (slab == NULL)
 	{
@@ -108,6 +123,13 @@ add_slab(NetMem *mem)
 bool
 mem_reserve(NetMem *mem)
 {
+	if (POOLED && unlikely(mem->slabs == NULL) && ++mem->streams <= STREAMS_WITHOUT_SLABS)
+	{
+		/* mem_alloc() falls back on this slab if the budget refuses a single block. */
+		if (!mem->is_slab_reserved)
+			mem->is_slab_reserved = mem->budget->take(mem->budget, SLAB_FIRST);
+		return mem->is_slab_reserved;
+	}
 	if (POOLED)
 		return mem->end - mem->next >= STREAM_RESERVE || add_slab(mem);
 	if (!mem->budget->take(mem->budget, STREAM_RESERVE_UNPOOLED))
@@ -133,6 +155,8 @@ mem_alloc_single(NetMem *mem, size_t size)
 	block->class = CLASS_LARGE;
 	block->size = with_header;
 	mem->large_bytes += with_header;
+	if (unlikely(size == FRAME_BUFFER_BYTES) && mem->is_starting)
+		mem->frame_buffer = block + 1;
 	return block + 1;
 }
 
@@ -146,8 +170,13 @@ mem_alloc(NetMem *mem, size_t size)
 		return NULL;
 	with_header = size + sizeof(MemBlock);
 	class = with_header <= 32 ? 0 : (size_t) (64 - __builtin_clzll((with_header - 1) >> 5));
-	if (unlikely(class >= MEM_CLASSES) || !POOLED)
-		return mem_alloc_single(mem, size);
+	if (unlikely(class >= MEM_CLASSES || mem->slabs == NULL))
+	{
+		void *single = mem_alloc_single(mem, size);
+
+		if (single != NULL || class >= MEM_CLASSES || !mem->is_slab_reserved)
+			return single;
+	}
 	block = mem->free[class];
 	if (likely(block != NULL))
 	{
@@ -175,6 +204,8 @@ mem_free(NetMem *mem, void *pointer)
 	block = (MemBlock *) pointer - 1;
 	if (unlikely(block->class == CLASS_LARGE))
 	{
+		if (pointer == mem->frame_buffer)
+			mem->frame_buffer = NULL;
 		mem->large_bytes -= block->size;
 		mem->budget->give(mem->budget, block->size);
 		free(block);

@@ -321,8 +321,11 @@ net_session_timers(NetSession *session, uint64_t now_ns)
 void
 net_session_trim(NetSession *session)
 {
-	if (session->http1 == NULL && session->h2.ng != NULL)
-		stream_free_kept(session);
+	if (session->http1 != NULL || session->h2.ng == NULL)
+		return;
+	stream_free_kept(session);
+	if (session->h2.pending_length == 0 && !nghttp2_session_want_write(session->h2.ng))
+		mem_trim(&session->mem);
 }
 
 void

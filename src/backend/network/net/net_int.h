@@ -43,11 +43,17 @@ typedef struct NetMem
 	uint8_t *next; /* the newest slab is unused from here to `end` */
 	uint8_t *end;
 	MemSlab *slabs;
-	size_t large_bytes; /* bytes in blocks that are too large for the classes */
+	size_t large_bytes;    /* bytes in blocks that are too large for the classes */
+	uint32_t streams;      /* counted until the first slab */
+	bool is_slab_reserved; /* the first slab is taken from the budget, but not allocated */
+	bool is_starting;   /* nghttp2 is creating the session, so the client has chosen no size yet */
+	void *frame_buffer; /* where nghttp2 builds outgoing frames, or NULL */
 } NetMem;
 
 extern void mem_init(NetMem *mem, MemoryBudget *budget);
 extern void mem_destroy(NetMem *mem);
+/* Returns the pages of nghttp2's frame buffer to the kernel.  It must hold no unsent frame. */
+extern void mem_trim(NetMem *mem);
 extern void *mem_alloc(NetMem *mem, size_t size);
 /* Like mem_alloc(), but the block is no larger than necessary, and mem_free() frees it at once. */
 extern void *mem_alloc_single(NetMem *mem, size_t size);

@@ -444,15 +444,15 @@ equal_watches_cost_the_applier_nothing(void **state)
 static uint32_t
 shown_with(World *world, Watcher *watcher, const char *key)
 {
-	const InterestRange *ranges = world->shm->areas[watcher->slot]->interest_ranges;
+	BackendArea *area = world->shm->areas[watcher->slot];
 	InterestBound bound;
 	uint32_t count = 0;
 
 	show_and_take(world, watcher);
 	bound_of_key((Bytes){(const uint8_t *) key, strlen(key)}, INTEREST_KEY_BYTES, &bound);
 	for (uint32_t place = 0; place < INTEREST_RANGES; place++)
-		count += bound_compare(&ranges[place].begin, &bound) <= 0 &&
-				 bound_compare(&bound, &ranges[place].end) < 0;
+		count += bound_compare(&area_interest_range(area, place)->begin, &bound) <= 0 &&
+				 bound_compare(&bound, &area_interest_range(area, place)->end) < 0;
 	return count;
 }
 
@@ -615,7 +615,7 @@ write_nonsense(World *world, uint32_t slot)
 		area->interest.changed[i] = draw(world, 4) == 0 ? UINT64_MAX : fixture_random(&world->seed);
 	for (uint32_t i = 0; i < 200; i++)
 	{
-		InterestRange *range = &area->interest_ranges[draw(world, INTEREST_RANGES)];
+		InterestRange *range = area_interest_range(area, draw(world, INTEREST_RANGES));
 
 		memset(range, (int) draw(world, 3) - 1, sizeof(*range));
 		for (uint32_t n = draw(world, 4); n > 0; n--)

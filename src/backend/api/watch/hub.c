@@ -237,7 +237,37 @@ watch_has_read(Watch *watch, bool found)
 static Watch **
 hub_bucket_of(const WatchStream *stream, int64_t id)
 {
+	if (stream->hub->by_id == NULL)
+		return &stream->hub->few;
 	return &stream->hub->by_id[((uint64_t) id + stream->number * 61) % WATCH_BUCKETS];
+}
+
+static void
+enter_bucket(Watch *watch)
+{
+	Watch **bucket = hub_bucket_of(watch->stream, watch->wish.id);
+
+	watch->chain = *bucket;
+	*bucket = watch;
+}
+
+/* Creates the hash table if one more watch needs it.  Returns false if there is no memory. */
+static bool
+reserve_bucket(WatchHub *hub)
+{
+	if (hub->by_id != NULL || hub->watch_count < WATCHES_UNHASHED)
+		return true;
+	hub->by_id = hub_take_memory(hub, WATCH_BUCKETS * sizeof(Watch *));
+	if (hub->by_id == NULL)
+		return false;
+	while (hub->few != NULL)
+	{
+		Watch *watch = hub->few;
+
+		hub->few = watch->chain;
+		enter_bucket(watch);
+	}
+	return true;
 }
 
 Watch *
@@ -319,6 +349,7 @@ static void
 count_watch(const WatchStream *stream, int32_t by)
 {
 	gauge_add(stream->hub->rpc->area, GAUGE_WATCHERS, by);
+	stream->hub->watch_count += (uint32_t) by;
 	stream->call->watches += (uint32_t) by;
 	account_add_watches(stream->call->account, by);
 }
@@ -327,8 +358,7 @@ Status
 watch_create(WatchStream *stream, const WatchWish *wish, WatchAnswer *created)
 {
 	WatchHub *hub = stream->hub;
-	Watch **bucket = hub_bucket_of(stream, wish->id);
-	Watch *watch = hub_take_memory(hub, hub_size_of(wish));
+	Watch *watch = reserve_bucket(hub) ? hub_take_memory(hub, hub_size_of(wish)) : NULL;
 
 	if (watch == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -353,8 +383,7 @@ watch_create(WatchStream *stream, const WatchWish *wish, WatchAnswer *created)
 	watch->created = created;
 	watch->place = WATCH_ASKED;
 	enter_list(watch);
-	watch->chain = *bucket;
-	*bucket = watch;
+	enter_bucket(watch);
 	watch->older = stream->newest;
 	if (stream->newest != NULL)
 		stream->newest->newer = watch;
@@ -1079,6 +1108,8 @@ watches_free(Rpc *rpc)
 	/* All watches have ended, so this gives up the token and any claim to it. */
 	catch_up_rest(rpc->watches);
 	interest_destroy(rpc->watches->interest);
+	if (rpc->watches->by_id != NULL)
+		hub_give_memory(rpc->watches, rpc->watches->by_id, WATCH_BUCKETS * sizeof(Watch *));
 	free(rpc->watches);
 	rpc->budget->give(rpc->budget, sizeof(*rpc->watches));
 	rpc->watches = NULL;

@@ -274,7 +274,8 @@ struct Interest
 	uint64_t shown; /* the generation of the table that the applier was last shown */
 	bool is_changed;
 	uint64_t changed[INTEREST_WORDS]; /* places that have changed after the generation `shown` */
-	Wanted *places[INTEREST_RANGES];  /* NULL if the place is free */
+	Wanted **places;                  /* NULL if the place is free */
+	uint32_t capacity;                /* of `places` */
 };
 
 Status
@@ -296,9 +297,24 @@ interest_destroy(Interest *interest)
 {
 	if (interest == NULL)
 		return;
-	for (uint32_t place = 0; place < INTEREST_RANGES; place++)
+	for (uint32_t place = 0; place < interest->capacity; place++)
 		free(interest->places[place]);
+	free(interest->places);
 	free(interest);
+}
+
+static bool
+grow_places(Interest *interest)
+{
+	uint32_t capacity = Max(2 * interest->capacity, INTEREST_FIRST_RANGES);
+	Wanted **places = realloc(interest->places, capacity * sizeof(Wanted *));
+
+	if (places == NULL)
+		return false;
+	memset(places + interest->capacity, 0, (capacity - interest->capacity) * sizeof(Wanted *));
+	interest->places = places;
+	interest->capacity = capacity;
+	return true;
 }
 
 static void
@@ -406,6 +422,8 @@ interest_add(Interest *interest, Bytes key, Bytes range_end, uint64_t *ticket)
 	{
 		uint32_t place = 0;
 
+		if (interest->count == interest->capacity && !grow_places(interest))
+			return RUSD_NO_MEMORY;
 		wanted = calloc(1, sizeof(*wanted));
 		if (wanted == NULL)
 			return RUSD_NO_MEMORY;
@@ -459,7 +477,7 @@ interest_show(Interest *interest)
 			uint32_t place = word * 64 + (uint32_t) __builtin_ctzll(bits);
 			const Wanted *wanted = interest->places[place];
 
-			area->interest_ranges[place] = wanted == NULL ? nothing : wanted->node.range;
+			*area_interest_range(area, place) = wanted == NULL ? nothing : wanted->node.range;
 		}
 	memcpy(area->interest.changed, interest->changed, sizeof(interest->changed));
 	memset(interest->changed, 0, sizeof(interest->changed));

@@ -252,7 +252,7 @@ take_table(Interests *interests, uint32_t slot)
 		{
 			uint32_t place = word * 64 + (uint32_t) __builtin_ctzll(bits);
 
-			memcpy(&range, &area->interest_ranges[place], sizeof(range));
+			memcpy(&range, area_interest_range(shm->areas[slot], place), sizeof(range));
 			interests_leave(interests, slot * INTEREST_RANGES + place);
 			if (bound_compare(&range.begin, &range.end) < 0)
 				interests_join(interests, slot * INTEREST_RANGES + place, &range);

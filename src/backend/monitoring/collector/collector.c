@@ -341,6 +341,9 @@ collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 
 	if (atomic_load_explicit(&slot_head->state, memory_order_acquire) == SLOT_FREE)
 		return false;
+	/* Even reading `taken` would allocate a page for a client that only watches. */
+	if (traffic_cost(&shm->areas[slot]->traffic.total) == 0)
+		return false;
 	if (taken->generation == generation &&
 		memcmp(&shm->areas[slot]->traffic.total, &taken->table.total, sizeof(TrafficSum)) == 0)
 		return false;

@@ -171,6 +171,7 @@ typedef struct WatchBatch
 } WatchBatch;
 
 #define WATCH_BUCKETS 1024
+#define WATCHES_UNHASHED 32
 
 /* Where a search continues in the middle of a long revision. */
 typedef struct SearchPause
@@ -253,7 +254,9 @@ struct WatchHub
 	TAILQ_HEAD(, WatchPlan) plans; /* the incomplete ones, built in this order */
 	int64_t plan_credit;           /* work that may be spent on them */
 	uint32_t planned;              /* capacity of all plans, in revisions */
-	Watch *by_id[WATCH_BUCKETS];
+	uint32_t watch_count;
+	Watch *few;    /* the only bucket while by_id is NULL */
+	Watch **by_id; /* WATCH_BUCKETS, once there have been more than WATCHES_UNHASHED watches */
 	WatchBatch batch;
 };
 

@@ -72,6 +72,7 @@ typedef enum ConnectionProgress
 	PROGRESS_SERVED
 } ConnectionProgress;
 
+#define INTEREST_FIRST_RANGES 8
 #define LINK_URLS_BYTES 1024
 #define END_ORDER_WORDS 2 /* of an TerminateRequest */
 
@@ -207,6 +208,8 @@ typedef struct BackendArea
 	UserUsage users[CONNECTION_USERS];
 	/* The revision that the backend awaits in each bucket.  locks_forget_slot() clears them. */
 	cache_aligned _Atomic int64_t lock_waits[LOCK_BUCKETS];
+	/* A client with few watches needs no page for them: see area_interest_range(). */
+	cache_aligned InterestRange first_ranges[INTEREST_FIRST_RANGES];
 	/* What the client of this backend has read and written: see ipc/traffic.h. */
 	cache_aligned TrafficTable traffic;
 	/*
@@ -216,8 +219,15 @@ typedef struct BackendArea
 	cache_aligned Question questions[QUESTION_PLACES];
 	/* The two large fields come last, so that all others share one 64 KiB kernel page. */
 	cache_aligned uint8_t proposals[PROPOSAL_RING_BYTES];
-	/* A range is valid only if its bit was set in InterestHead.changed at least once. */
-	cache_aligned InterestRange interest_ranges[INTEREST_RANGES];
+	cache_aligned InterestRange further_ranges[INTEREST_RANGES - INTEREST_FIRST_RANGES];
 } BackendArea;
+
+/* A range is valid only if its bit was set in InterestHead.changed at least once. */
+static inline InterestRange *
+area_interest_range(BackendArea *area, uint32_t place)
+{
+	return place < INTEREST_FIRST_RANGES ? &area->first_ranges[place]
+										 : &area->further_ranges[place - INTEREST_FIRST_RANGES];
+}
 
 #endif /* IPC_AREA_H */

@@ -74,7 +74,6 @@ typedef struct InterestLine
 /* ---- backend ---- */
 typedef struct Interest Interest;
 
-/* Only a process that has a watch should call this, because an Interest takes a few KiB. */
 extern Status interest_create(Shm *shm, uint32_t slot, Interest **result);
 extern void interest_destroy(Interest *interest);
 

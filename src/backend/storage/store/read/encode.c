@@ -449,22 +449,36 @@ cell_key(PageAccess *access, const TreeCell *cell, Bytes *key, uint8_t **copy)
 
 /* ==== checksums of versions ==== */
 
+#define PLACE_BYTES_MAX 18
+#define HASH_BUFFER_BYTES 4096
+
+StaticAssert(PLACE_BYTES_MAX + TREE_INLINE_MAX + 3 * ITEM_SMALL_BYTES <= HASH_BUFFER_BYTES,
+			 "any inline version fits");
+
 static void
 put_big_endian(uint8_t *out, uint64_t value)
 {
-	for (int i = 7; i >= 0; i--, value >>= 8)
-		out[i] = (uint8_t) value;
+	value = __builtin_bswap64(value);
+	memcpy(out, &value, sizeof(value));
 }
 
 /* The key of etcd's record comes first. */
+static size_t
+put_place(uint64_t main, uint64_t sub, uint8_t flags, uint8_t out[PLACE_BYTES_MAX])
+{
+	put_big_endian(out, main);
+	out[8] = '_';
+	put_big_endian(out + 9, sub);
+	out[17] = 't';
+	return (flags & RECORD_TOMBSTONE) != 0 ? 18 : 17;
+}
+
 static void
 hash_place(uint64_t main, uint64_t sub, uint8_t flags, uint32_t *crc, uint64_t *length)
 {
-	uint8_t bytes[18] = {[8] = '_', [17] = 't'};
-	size_t count = (flags & RECORD_TOMBSTONE) != 0 ? 18 : 17;
+	uint8_t bytes[PLACE_BYTES_MAX];
+	size_t count = put_place(main, sub, flags, bytes);
 
-	put_big_endian(bytes, main);
-	put_big_endian(bytes + 9, sub);
 	*crc = crc32c(*crc, bytes, count);
 	*length += count;
 }
@@ -491,10 +505,10 @@ hash_new_version(Place place, Bytes key, const TreeValue *version, uint32_t *crc
 	*length += item_length(&item, ITEM_FULL);
 }
 
-Status
+__attribute__((flatten)) Status
 hash_version(PageAccess *access, const TreeCell *version, uint32_t *crc, uint64_t *length)
 {
-	uint8_t buffer[4096];
+	uint8_t buffer[HASH_BUFFER_BYTES];
 	size_t got;
 	ItemEncoder encoder;
 	RangeItem item;
@@ -502,15 +516,16 @@ hash_version(PageAccess *access, const TreeCell *version, uint32_t *crc, uint64_
 
 	if (status != RUSD_OK)
 		return status;
-	hash_place(~version->hi, ~version->lo, version->flags, crc, length);
 	/* Of a deletion only the key is encoded. */
-	if (item_is_inline(&item, ITEM_FULL) && item_length(&item, ITEM_FULL) <= sizeof(buffer))
+	if (item_is_inline(&item, ITEM_FULL))
 	{
-		got = (size_t) (item_put(&item, ITEM_FULL, 0, buffer) - buffer);
+		got = put_place(~version->hi, ~version->lo, version->flags, buffer);
+		got = (size_t) (item_put(&item, ITEM_FULL, 0, buffer + got) - buffer);
 		*crc = crc32c(*crc, buffer, got);
 		*length += got;
 		return RUSD_OK;
 	}
+	hash_place(~version->hi, ~version->lo, version->flags, crc, length);
 	encoder_begin(&encoder, &item, ITEM_FULL, 0);
 	while (!encoder_is_done(&encoder))
 	{

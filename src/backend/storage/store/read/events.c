@@ -135,7 +135,7 @@ changes_next(ChangeWalk *walk)
 	if (!walk->change.is_cleared)
 		return changes_next_whole(walk);
 	status = tree_next(&walk->cleared);
-	if (status == RUSD_OK)
+	if (status == RUSD_OK && (walk->cleared.cell.flags & RECORD_LIVE) == 0)
 		status = tree_next_weighted(&walk->cleared, store_weigh_keys);
 	return status == RUSD_END ? changes_next_whole(walk)
 							  : show_cleared(walk, walk->change.sub + 1, status);
@@ -199,9 +199,13 @@ changes_next_in(ChangeWalk *walk, Bytes key, Bytes range_end)
 Status
 changes_of_keys(ChangeWalk *walk)
 {
-	return walk->change.is_cleared
-			   ? RUSD_OK
-			   : show_change(walk, tree_next_weighted(&walk->cursor, store_weigh_changes));
+	TreeSum sum;
+
+	/* Moving the cursor by nothing would still decode the record twice more. */
+	store_weigh_changes(&walk->cursor.cell, &sum);
+	if (walk->change.is_cleared || sum.weight[0] != 0)
+		return RUSD_OK;
+	return show_change(walk, tree_next_weighted(&walk->cursor, store_weigh_changes));
 }
 
 Status

@@ -234,6 +234,35 @@ numbered_delete(Fixture *fixture, uint32_t first, uint32_t end)
 	assert_int_equal(fixture_entry(fixture, ENTRY_DELETE_RANGE, body, length).status, RUSD_OK);
 }
 
+static void
+consecutive_pages_read_each_key_once(void **state)
+{
+	Fixture *fixture = fixture_create(FRAMES, -1);
+	RangeSpec spec = {
+		.key = bytes_of("key/"), .range_end = bytes_of("key0"), .limit = 50, .view_main = 502};
+	NumberedKey bound;
+
+	(void) state;
+	for (uint32_t i = 0; i < 1000; i++)
+		(void) numbered_put(fixture, i < 500 ? 2 * i : 2 * (i - 500) + 1, 1);
+	for (uint32_t done = 0; done < 450; done += 50)
+	{
+		uint64_t first;
+
+		tree_work = 0;
+		assert_int_equal(count_of(fixture, &spec, 20), 500 - done);
+		first = tree_work;
+		/* A repetition finds its count in the cache. */
+		tree_work = 0;
+		assert_int_equal(count_of(fixture, &spec, 20), 500 - done);
+		if (done > 0)
+			assert_int_equal(first, tree_work);
+		spec.key = numbered_key(bound, 2 * (done + 49));
+		spec.key.length++;
+	}
+	fixture_destroy(fixture);
+}
+
 /* Two lists run at once, in opposite directions.  Other members serve two pages of every three. */
 static void
 a_paged_list_after_churn_is_linear(void **state)
@@ -506,6 +535,7 @@ main(void)
 	};
 	const struct CMUnitTest work[] = {
 		cmocka_unit_test(a_paged_list_after_churn_is_linear),
+		cmocka_unit_test(consecutive_pages_read_each_key_once),
 		cmocka_unit_test(full_reads_do_not_visit_every_clearing_per_key),
 		cmocka_unit_test(spare_memory_saves_sorting_passes),
 		cmocka_unit_test(full_reads_do_not_search_for_replaced_versions),

@@ -251,6 +251,9 @@ typedef struct CachedCount
 	int64_t view_main;
 	KeyInterval interval; /* points into `bounds` */
 	int64_t keys;
+	/* Where the next page begins, also in `bounds`, and the keys before it.  Empty if unknown. */
+	Bytes next_key;
+	int64_t page_keys;
 	uint8_t bounds[];
 } CachedCount;
 
@@ -285,6 +288,8 @@ typedef struct KeyCount
  */
 extern Status count_keys(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec,
 						 uint64_t *left);
+/* Notes that `last` is key number spec->limit of the interval, so the next page need not count. */
+extern void count_note_page(const Snapshot *snapshot, const RangeSpec *spec, const TreeCell *last);
 
 typedef struct Scratch
 {

@@ -15,14 +15,15 @@
  *
  * Every page of a list reports the count of the whole remaining interval (KV-36).  The count at a
  * revision never changes, so the next page only has to subtract the keys between its bound and the
- * cached one.  That also works if other members have served the pages in between.
+ * cached one.  That also works if other members have served the pages in between.  If not, the
+ * previous page has left that number in the entry.
  *
  * A page takes its predecessor's entry out of the cache and adds its own, so each list in progress
  * occupies one entry.  The threads of a backend never read the store at the same time.
  */
 
 #define CACHED_COUNTS_MAX 64
-/* For both bounds together.  The cache is not charged to --backend-memory, so it must stay small. */
+/* For all keys of an entry.  The cache is not charged to --backend-memory, so it must stay small. */
 #define CACHED_BOUNDS_MAX 1024
 
 static CachedCount *cached_counts[CACHED_COUNTS_MAX]; /* oldest first */
@@ -81,7 +82,8 @@ static void
 counts_add(const Snapshot *snapshot, int64_t view_main, KeyInterval interval, int64_t keys)
 {
 	size_t bytes = interval.key.length + interval.range_end.length;
-	CachedCount *entry = bytes <= CACHED_BOUNDS_MAX ? malloc(sizeof(*entry) + bytes) : NULL;
+	CachedCount *entry =
+		bytes <= CACHED_BOUNDS_MAX ? malloc(sizeof(*entry) + CACHED_BOUNDS_MAX) : NULL;
 
 	Assert(interval.key.length > 0 && interval.range_end.length > 0);
 	if (entry == NULL)
@@ -156,7 +158,7 @@ may_count_by_undo(const Snapshot *snapshot, const RangeSpec *spec)
 
 /*
  * If a wider interval is cached, counts the difference instead, unless that is the larger part.
- * Returns RUSD_END if there is no difference.
+ * Returns RUSD_END if the difference is known.
  */
 static Status
 count_use_cache(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec)
@@ -171,6 +173,11 @@ count_use_cache(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec
 	if (count->cached == NULL)
 		return RUSD_OK;
 	wider = count->cached->interval;
+	if (compare_bytes(count->cached->next_key, wanted.key) == 0)
+	{
+		count->keys = count->cached->page_keys;
+		return RUSD_END;
+	}
 	if (compare_bytes(wider.key, wanted.key) != 0)
 		gap = (KeyInterval){wider.key, wanted.key};
 	else if (compare_bytes(wider.range_end, wanted.range_end) != 0)
@@ -329,4 +336,28 @@ count_keys(KeyCount *count, const Snapshot *snapshot, const RangeSpec *spec, uin
 											 : count_undo_step(count, snapshot, spec, work);
 	}
 	return status == RUSD_END ? count_finish(count, snapshot, spec) : status;
+}
+
+void
+count_note_page(const Snapshot *snapshot, const RangeSpec *spec, const TreeCell *last)
+{
+	KeyInterval interval = requested_interval(spec);
+	size_t used = interval.key.length + interval.range_end.length;
+	Bytes key = inline_key(last);
+
+	if (key.length != last->key_length || used + key.length >= CACHED_BOUNDS_MAX ||
+		!may_count_by_undo(snapshot, spec))
+		return;
+	for (uint32_t i = 0; i < cached_counts_used; i++)
+	{
+		CachedCount *entry = cached_counts[i];
+
+		if (entry->view_main != spec->view_main || !snapshot_has_epoch(snapshot, entry->epoch) ||
+			compare_bytes(entry->interval.key, interval.key) != 0 ||
+			compare_bytes(entry->interval.range_end, interval.range_end) != 0)
+			continue;
+		*(uint8_t *) mempcpy(entry->bounds + used, key.data, key.length) = 0;
+		entry->next_key = (Bytes){entry->bounds + used, key.length + 1};
+		entry->page_keys = spec->limit;
+	}
 }

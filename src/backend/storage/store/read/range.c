@@ -534,6 +534,8 @@ tally(RangeReader *reader, uint64_t enough)
 			reader->walk.only_counts = true;
 			continue;
 		}
+		if (found->count == limit && !reader->newest && !reader->descending)
+			count_note_page(&reader->snapshot, spec, &item.cell);
 		if (reader->page != NULL)
 			tree_bookmark(&item.cell, &reader->page[found->matches - 1]);
 		found->bytes += item_field_length(&item, reader->form);

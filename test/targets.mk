@@ -110,7 +110,7 @@ check-large-data-long:
 	+@$(MAKE) --no-print-directory check-large-data DATA=20GiB GROUP=1GiB SECONDS=600
 # SERVER names another rusd than this build's.
 compare-load: $(if $(SERVER),,$(BUILD)/rusd)
-	@test/bench/compare_load.py --server $(or $(SERVER),$(BUILD)/rusd) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST))
+	@test/bench/compare_load.py --server $(or $(SERVER),$(BUILD)/rusd) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(COMPARE)
 .PHONY: compare-load
 
 # ---- other builds and modes ----

@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +30,7 @@ from scenarios import Environment, Program, draw
 FACTOR = 2
 NOISE = 0.5                     # seconds that a step may take in addition, besides one commit
 RUNS, RUNS_FOR_TIME = 2, 3      # that must all have a finding
+PASSED = "passed"               # a file in the directory of a seed
 
 Result = dict[str, Any]
 
@@ -69,10 +71,20 @@ def findings(ours: Result, etcd: Result, environment: Environment, program: Prog
     return found
 
 
-def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directory: Path) -> list[str]:
+def needs_comparison(ours: Result, seed: int) -> bool:
+    """False if no result of etcd could lead to a finding."""
+    ideal = {"seconds": dict.fromkeys(["requests", *ours["seconds"]], 0), "failures": {}, "oom_kills": 0, "exits": 0}
+    return bool(findings(ours, ideal, *draw(seed)))
+
+
+def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directory: Path, report: list[str]) -> list[str]:
     for number in range(1, RUNS_FOR_TIME + 1):
-        results = {name: run(server, traffic, seed, directory / ("%s-%d" % (name, number))) for name, server in servers.items()}
-        print("    " + " | ".join("%s: %s" % (name, described(result)) for name, result in results.items()), flush=True)
+        results = {}
+        for name in ("rusd", "etcd"):
+            results[name] = run(servers[name], traffic, seed, directory / ("%s-%d" % (name, number)))
+            report.append("%s: %s" % (name, described(results[name])))
+            if not needs_comparison(results["rusd"], seed):
+                return []
         found = findings(results["rusd"], results["etcd"], *draw(seed))
         if number == 1:
             repeated = set(found)
@@ -82,10 +94,25 @@ def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directo
     return [found[key] for key in sorted(repeated)]
 
 
+def run_seed(servers: dict[str, str], traffic: str, seed: int, directory: Path) -> str:
+    """Returns the report, and creates the file PASSED unless there are findings."""
+    report = ["seed %d: %s; %s" % (seed, *draw(seed))]
+    shutil.rmtree(directory, ignore_errors=True)
+    try:
+        found = confirmed_findings(servers, traffic, seed, directory, report)
+    except Failure as failure:
+        found = [str(failure)]
+    if not found:
+        (directory / PASSED).touch()
+    return "\n    ".join([*report, *("FAILED: " + text for text in found)])
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--first", type=int, default=random.randrange(1000000), help="the first seed (default: random)")
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds (default: %(default)s)")
+    parser.add_argument("--jobs", type=int, default=1, help="seeds to run at once (default: %(default)s)")
+    parser.add_argument("--resume", action="store_true", help="skip the seeds that have passed in the output directory")
     parser.add_argument("--server", default=os.path.join(TOP, "build/gcc/rusd"), help="path of rusd")
     parser.add_argument("--etcd", default=os.environ.get("ETCD"), help="path of etcd (default: $ETCD, or built with Go)")
     parser.add_argument("--output", type=Path, default=Path(TOP, "build/compare-load"), help="directory for results and logs")
@@ -97,18 +124,15 @@ def main() -> int:
     if reason := alone.enter():
         sys.exit(reason)
     servers, traffic = {"rusd": options.server, "etcd": find_etcd(options.etcd)}, rival.built_client("traffic", "./traffic")
-    failures = []
-    for seed in range(options.first, options.first + options.seeds):
-        print("seed %d: %s; %s" % (seed, *draw(seed)), flush=True)
-        directory = options.output / str(seed)
-        shutil.rmtree(directory, ignore_errors=True)
-        try:
-            found = confirmed_findings(servers, traffic, seed, directory)
-        except Failure as failure:
-            found = [str(failure)]
-        for text in found:
-            print("    FAILED: " + text, flush=True)
-        failures += [seed] if found else []
+    directories = {seed: options.output / str(seed) for seed in range(options.first, options.first + options.seeds)}
+    pool = ThreadPoolExecutor(options.jobs)
+    try:
+        for done in as_completed(pool.submit(run_seed, servers, traffic, seed, directory) for seed, directory in directories.items()
+                                 if not (options.resume and (directory / PASSED).exists())):
+            print(done.result(), flush=True)
+    finally:
+        pool.shutdown(cancel_futures=True)
+    failures = [seed for seed, directory in directories.items() if not (directory / PASSED).exists()]
     for seed in failures:
         print("to repeat: make compare-load FIRST=%d SEEDS=1 (logs: %s)" % (seed, options.output / str(seed)))
     print("%d passed, %d failed" % (options.seeds - len(failures), len(failures)))

@@ -27,7 +27,7 @@ class Kind(NamedTuple):
 KINDS = {"put": Kind(writes=True), "txn": Kind(writes=True), "delete": Kind(2, writes=True, reads=1), "get": Kind(reads=1),
          "serializable": Kind(reads=1), "list": Kind(2, reads=LIST_KEYS), "list-stream": Kind(2, reads=LIST_KEYS), "watch": Kind(),
          "resume": Kind(5, reads=LIST_KEYS, needs_history=True, wait=0.1), "lease": Kind(3), "keepalive": Kind(5),
-         "lock": Kind(8, needs_history=True), "status": Kind(2), "login": Kind(5)}
+         "lock": Kind(8, needs_history=True), "status": Kind(2), "login": Kind(5), "sorted": Kind(2, reads=LIST_KEYS), "conflict": Kind(reads=1)}
 COMMON_KINDS = ["put", "list", "watch", "lease"]        # drawn twice as often
 
 

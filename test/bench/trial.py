@@ -75,21 +75,26 @@ class Traffic:
             client.kill()
 
 
-def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: Program) -> None:
+def prepare(bed: Testbed, traffic: Traffic, environment: Environment, real_syncs: bool) -> None:
+    """Creates the keys and users, and then slows the disks and links."""
     ip(*("address add %s/32 dev lo" % address for address in (CLIENT, VANISHING_CLIENT)))
     for host in bed.hosts:
         host.inside(ip, "route add default via " + host.gateway)
-        host.disk.is_real = program.fill > 0        # dirty pages count toward the memory limit
+        host.disk.is_real = real_syncs
     leader = wait_until(lambda: next((host for host in bed.hosts if host.metrics()["etcd_server_is_leader"]), None), "a leader is elected")
     endpoint = leader if environment.endpoint == "leader" else next(host for host in bed.hosts if host is not leader)
     timeout = REQUEST_TIMEOUT + 5 * environment.commit_seconds
     traffic.settings.update(Leader=leader.client_url, Endpoint=endpoint.client_url, RequestTimeout=timeout, ConnectDeadline=2 * timeout)
     traffic.run("prepare")
-    if traffic.failures:
-        return
     for host in bed.hosts:
         host.disk.delay = environment.sync_ms / 1000
         bed.wan.impair(host.address, delay=environment.rtt_ms / 2000)
+
+
+def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: Program) -> None:
+    prepare(bed, traffic, environment, real_syncs=program.fill > 0)         # dirty pages count toward the memory limit
+    if traffic.failures:
+        return
     if program.vanish:
         traffic.vanish()
         traffic.settings.update(ConnectDeadline=REPLACEMENT_DEADLINE)

@@ -35,6 +35,11 @@ var kinds = map[string]operation{
 		return errorOf(c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(name), "=", 0)).
 			Then(clientv3.OpPut(name, value)).Else(clientv3.OpGet(name)).Commit())
 	},
+	// An update that has lost a race, and gets the current value.
+	"conflict": func(ctx context.Context, c *clientv3.Client, n int) error {
+		return errorOf(c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(stored(n)), "=", 0)).
+			Then(clientv3.OpPut(stored(n), "")).Else(clientv3.OpGet(stored(n))).Commit())
+	},
 	"delete": func(ctx context.Context, c *clientv3.Client, n int) error {
 		if err := errorOf(c.Put(ctx, key("delete", n), value)); err != nil {
 			return err
@@ -49,6 +54,9 @@ var kinds = map[string]operation{
 	},
 	"list": func(ctx context.Context, c *clientv3.Client, _ int) error {
 		return errorOf(c.Get(ctx, storedPrefix, clientv3.WithPrefix()))
+	},
+	"sorted": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		return errorOf(c.Get(ctx, storedPrefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend)))
 	},
 	"list-stream": func(ctx context.Context, c *clientv3.Client, _ int) error {
 		stream, err := c.GetStream(ctx, storedPrefix, clientv3.WithPrefix())

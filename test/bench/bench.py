@@ -22,6 +22,7 @@ import compaction
 import corpus
 import cost
 import crowd
+import distant
 import elections
 import everyday
 import history
@@ -67,7 +68,7 @@ PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "failover": elections.failover, "elections": elections.at_start, "snapshot": snapshot.transfer, "backup": snapshot.backup,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
-         "locks": locking.handoffs, "overload": overload.overload, "short": short.short,
+         "locks": locking.handoffs, "overload": overload.overload, "short": short.short, "distant": distant.distant,
          "corpus-quota": corpus.quota, "corpus-cpu": corpus.cpu}
 WITHOUT_ETCD = {"tracing", "recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
 

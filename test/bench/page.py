@@ -237,6 +237,7 @@ def render(results: dict[str, Any], top: Path) -> dict[str, str]:
               "overload": overload(parts["overload"]),
               "short": short(parts["short"]),
               "neighbours": compared("Two users", selected(parts, NEIGHBOURS)),
+              "distant": compared("Time (ms)", every_row(results, "distant")),
               "locks": compared("Handoffs/s", selected(parts, LOCKS))}
     text = (top / PAGE).read_text("utf-8")
     for name, block in blocks.items():

@@ -24,6 +24,7 @@ from typing import Any
 import common                          # noqa: F401 - puts test/lib on the path
 import corpus
 import crowd
+import distant
 import elections
 import everyday
 import history
@@ -88,6 +89,7 @@ PARTS: dict[str, Part] = {
     "clients": shortened(lambda args: crowd.crowd(args, idle=1), 2),        # the page omits the idle CPU time
     "short": shortened(short.short, 2),
     "neighbours": shortened(neighbours.published, 3),
+    "distant": distant.distant,
     "locks": shortened(lambda args: locking.handoffs(args, rounds=1), 4),
     "overload": overload.overload,
 }

@@ -54,7 +54,7 @@ var result = struct {
 
 var (
 	forever = context.Background()
-	prefix  = "/" + os.Args[1] + "/" // keeps a run clear of its vanished predecessor's locks
+	prefix  = fmt.Sprintf("/%d/", os.Getpid()) // keeps a run clear of its predecessors' locks and users
 	value   string
 )
 

@@ -22,6 +22,7 @@ excess_streams_are_refused(void **state)
 
 	(void) state;
 	limits.streams_max = 2;
+	limits.calls_advised = 8;
 	peer->on_call = keep_call;
 	peer_init(peer, &limits);
 	streams[0] = peer_unary(peer, "0", 1);
@@ -69,6 +70,37 @@ reset_of_an_idle_stream_is_ignored(void **state)
 		assert_ok(peer_unary(peer, "b", 1), "b", 1);
 	}
 	assert_int_equal(peer->goaways, 0);
+}
+
+/* [net-8] */
+static void
+a_burst_waits_in_the_client(void **state)
+{
+	static PeerRequest watches[20];
+	NetLimits limits = peer_limits();
+	PeerStream *last = NULL;
+
+	(void) state;
+	limits.calls_advised = 4;
+	peer->on_call = keep_call;
+	peer_init(peer, &limits);
+	for (size_t i = 0; i < lengthof(watches); i++)
+	{
+		watches[i] = (PeerRequest){.path = PEER_STREAM, .keep_open = true};
+		(void) peer_submit(peer, &watches[i]);
+		peer_pump(peer);
+		assert_int_equal(peer->dispatched, i + 1);
+	}
+	assert_int_equal(peer->announced_streams, lengthof(watches) + 2);
+	(void) peer_unary(peer, "0", 1);
+	last = peer_unary(peer, "1", 1);
+	(void) peer_submit(peer, &watches[0]);
+	peer_pump(peer);
+	assert_int_equal(peer->dispatched, lengthof(watches) + 2);
+	net_call_reply_bytes(kept, (const uint8_t *) "a", 1);
+	peer_pump(peer);
+	assert_ok(last, "a", 1);
+	assert_int_equal(peer->dispatched, lengthof(watches) + 3);
 }
 
 static void
@@ -882,6 +914,7 @@ main(void)
 		TEST(authorization_over_http2_is_its_own),
 		TEST(http_over_http2_ends),
 		TEST(excess_streams_are_refused),
+		TEST(a_burst_waits_in_the_client),
 		TEST(no_limit_of_streams_is_not_announced),
 		TEST(without_memory_streams_are_refused),
 		TEST(the_reserve_is_enough_to_say_why),

@@ -89,6 +89,14 @@ method_find(const char *path)
 	return NULL;
 }
 
+static bool
+is_long_lived(const RpcMethod *method)
+{
+	if (method->messages == MESSAGES_UNARY)
+		return method->number == METHOD_LOCK || method->number == METHOD_CAMPAIGN;
+	return method->number != METHOD_RANGE_STREAM;
+}
+
 /* Only the ports for clients have gRPC methods. */
 NetMethod
 rpc_find_method(void *arg, const char *path)
@@ -97,8 +105,8 @@ rpc_find_method(void *arg, const char *path)
 	const RpcMethod *method = *listener == LISTENER_CLIENT ? method_find(path) : NULL;
 
 	return (NetMethod){.method = method,
-					   .request_stream =
-						   method != NULL && method->messages == MESSAGES_BIDI_STREAM};
+					   .request_stream = method != NULL && method->messages == MESSAGES_BIDI_STREAM,
+					   .is_long_lived = method != NULL && is_long_lived(method)};
 }
 
 /* Writes the path in quotes, as Go's %q does. */

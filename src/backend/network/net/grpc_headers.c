@@ -166,6 +166,8 @@ set_method(NetStream *stream, NetMethod method)
 {
 	stream->call.method = method.method;
 	stream->request_stream = method.request_stream;
+	if (unlikely(method.is_long_lived))
+		stream_mark_long_lived(stream);
 }
 
 static void
@@ -391,10 +393,12 @@ grpc_headers_done(NetStream *stream)
 	if (!grpc_type_is_good(stream->content_type) || session->limits.no_grpc)
 	{
 		stream->is_http = session->limits.http_over_h2;
+		/* Any request to the gateway may be a watch or a lock. */
 		if (stream->is_http)
-			return;
-		fail_quoted(stream, "415", CODE_INVALID_ARGUMENT, "invalid gRPC request content-type ",
-					stream->content_type, "");
+			stream_mark_long_lived(stream);
+		else
+			fail_quoted(stream, "415", CODE_INVALID_ARGUMENT, "invalid gRPC request content-type ",
+						stream->content_type, "");
 		return;
 	}
 	if (stream->timeout_text.data != NULL)

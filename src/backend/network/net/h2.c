@@ -291,7 +291,7 @@ h2_submit_settings(NetSession *session)
 										 {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
 										 {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, header_max},
 										 {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX}};
-	size_t count = lengthof(settings) - (session->limits.streams_max == UINT32_MAX);
+	size_t count = lengthof(settings) - (session->h2.streams_announced == UINT32_MAX);
 
 	return nghttp2_submit_settings(session->h2.ng, NGHTTP2_FLAG_NONE, settings, count);
 }
@@ -308,6 +308,8 @@ h2_begin(NetSession *session)
 	list_init(&h2->open);
 	list_init(&h2->due);
 	h2->stream_window = NET_WINDOW_MIN;
+	h2->streams_announced = session->limits.calls_advised != 0 ? session->limits.calls_advised
+															   : session->limits.streams_max;
 	h2->first_deadline_ns = UINT64_MAX;
 	h2->settings_left = SETTINGS_BURST;
 	h2->settings_refill_ns = session->now_ns;

@@ -303,7 +303,7 @@ patch_settings(NetSession *session, uint8_t *frame, size_t length)
 	for (size_t at = FRAME_HEADER_BYTES; at + 6 <= length; at += 6)
 	{
 		int id = frame[at] << 8 | frame[at + 1];
-		uint32_t limit = session->limits.streams_max;
+		uint32_t limit = session->h2.streams_announced;
 
 		if (id == NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE)
 			limit = session->h2.stream_window;

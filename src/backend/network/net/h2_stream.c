@@ -81,6 +81,21 @@ window_adjust(NetSession *session)
 	return nghttp2_submit_window_update(h2->ng, NGHTTP2_FLAG_NONE, 0, target - open) == 0;
 }
 
+/* [net-8] The limit rises in steps, and only as far as memory admits such streams.  It never falls. */
+void
+stream_mark_long_lived(NetStream *stream)
+{
+	const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX};
+	H2 *h2 = &stream->session->h2;
+	uint32_t step = stream->session->limits.calls_advised / 2;
+
+	h2->long_lived_count += !stream->is_long_lived;
+	stream->is_long_lived = true;
+	if (step > 0 && h2->long_lived_count + step > h2->streams_announced &&
+		nghttp2_submit_settings(h2->ng, NGHTTP2_FLAG_NONE, &setting, 1) == 0)
+		h2->streams_announced += step;
+}
+
 /* Ended streams are kept for reuse, fewer if the connection's share of memory is small. */
 #define FREE_STREAMS_MIN 2
 #define FREE_STREAMS_MAX 256
@@ -241,6 +256,7 @@ stream_ended(NetStream *stream)
 
 	list_remove(&stream->open);
 	h2->open_count--;
+	h2->long_lived_count -= stream->is_long_lived;
 	if (h2->receiving == stream)
 		h2->receiving = NULL;
 	admission_release(stream->session, &stream->ticket);

@@ -209,6 +209,8 @@ net_session_create(const NetLimits *limits, const NetMethods *methods, MemoryBud
 		session->limits.header_list_max = HEADER_LIST_MAX_DEFAULT;
 	if (session->limits.body_max == 0)
 		session->limits.body_max = session->limits.message_max;
+	if (session->limits.streams_max != UINT32_MAX)
+		session->limits.calls_advised = 0;
 	if (session->limits.gate == NULL)
 		session->limits.gate = &admission_open_gate;
 	list_init(&session->admission.waiting);

@@ -201,6 +201,7 @@ typedef struct NetStream
 	/* The client has sent "grpc-encoding: gzip", so messages and answers may be compressed. */
 	bool gzip;
 	bool request_stream;
+	bool is_long_lived; /* counted in H2.long_lived_count */
 	uint32_t header_bytes;
 	uint32_t headers; /* how many have come */
 	uint8_t hosts;    /* how many headers "host" have come */
@@ -325,7 +326,9 @@ typedef struct H2
 	int32_t oversized;
 	ListNode open; /* all streams that nghttp2 knows */
 	uint32_t open_count;
-	ListNode due; /* streams with events, the oldest first */
+	uint32_t long_lived_count;
+	uint32_t streams_announced; /* SETTINGS_MAX_CONCURRENT_STREAMS as the client knows it */
+	ListNode due;               /* streams with events, the oldest first */
 	/* The handler has just got the end of this stream.  The next stream_next_event() frees it. */
 	NetStream *gone;
 	ListNode *free_streams;
@@ -427,6 +430,8 @@ extern uint64_t admission_window(const NetSession *session, size_t frame_bytes);
 extern void window_refill(NetStream *stream);
 /* Updates the connection window and the initial stream window.  False: out of memory. */
 extern bool window_adjust(NetSession *session);
+/* Keeps the stream from counting against NetLimits.calls_advised. */
+extern void stream_mark_long_lived(NetStream *stream);
 
 #define EVENT(kind) ((uint8_t) (1 << (kind)))
 

@@ -72,6 +72,11 @@ typedef struct NetLimits
 	uint32_t body_max;
 	/* --max-concurrent-streams; UINT32_MAX: any number. */
 	uint32_t streams_max;
+	/*
+	 * If there is no streams_max, clients are asked to keep to this many calls, apart from long-lived
+	 * ones [net-8].  0: any number.
+	 */
+	uint32_t calls_advised;
 	/* A client that pings more often than this loses its connection (RPC-24). */
 	uint64_t keepalive_min_ns;
 	uint64_t keepalive_interval_ns;
@@ -220,6 +225,7 @@ typedef struct NetMethod
 {
 	const void *method; /* becomes NetCall.method, for the handler; NULL: there is no such method */
 	bool request_stream; /* clients send a stream of messages instead of one */
+	bool is_long_lived;  /* a call may stay open until another call ends it */
 } NetMethod;
 
 /* The results of both functions must depend on nothing but the arguments. */

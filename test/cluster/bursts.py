@@ -1,4 +1,4 @@
-"""Thousands of calls at once on one connection: writes share commits, and reads wait for memory.
+"""Thousands of calls at once on one connection: writes share commits, and responses wait for memory.
 
 test/cluster/bursts.py
 """
@@ -12,6 +12,8 @@ pytestmark = pytest.mark.slow
 
 # The defaults of a 512 MiB container.
 SMALL = ["--backend-memory=64MiB", "--shared-buffers=64MiB", "--wal-buffers=8MiB"]
+# A connection gets 4 MiB.
+TINY = ["--backend-memory=8MiB", "--max-request-bytes=100000", "--election-timeout=%d" % (6 * STEADY_MS)]
 PUTS = 2500
 
 
@@ -52,3 +54,27 @@ def test_reads_wait(node, client, kind):
     assert next(responses).events
     send(None)
     responses.cancel()
+
+
+@pytest.mark.node(flags=TINY)
+@pytest.mark.parametrize("options", [{}, {"range_end": b"l", "sort_target": "MOD"}], ids=["gets", "sorted"])
+def test_more_calls_than_fit(node, client, options):
+    client.put(b"k", noise(5000))
+    with standing_still(*node.of_kind("backend")):
+        reads = [client.begin("KV/Range", client.message("RangeRequest", key=b"k", **options), timeout=TIMEOUT) for _ in range(4000)]
+    all_succeed(reads)
+
+
+@pytest.mark.node(flags=TINY)
+@pytest.mark.parametrize("size", [30000, 40000], ids=["encoded", "streamed"])
+def test_writes_return_values(node, client, size):
+    """The writes share a commit, and each must still see its own revision, however long its response waits."""
+    value = noise(size)
+    client.put(b"k", value)
+    request = client.message("TxnRequest", success=[{"request_put": {"key": b"l"}}, {"request_range": {"key": b"k", "range_end": b"m"}}])
+    with standing_still(*node.of_kind("walwriter")):
+        writes = [client.begin("KV/Txn", request, timeout=TIMEOUT) for _ in range(600)]
+    all_succeed(writes)
+    for response in (write.result() for write in writes):
+        large, written = response.responses[1].response_range.kvs
+        assert (large.value, written.mod_revision) == (value, response.header.revision)

@@ -1,6 +1,6 @@
 /*
  * test_rpc_memory.c
- *	  Reads wait for request memory [rpc-30].
+ *	  Responses wait for request memory [rpc-30].
  *
  * test/unit/api/test_rpc_memory.c
  */
@@ -14,6 +14,8 @@
 #define VALUE_BYTES 12000
 /* Unsent responses may take 1/32 of this. */
 #define MEMORY_BYTES (8 << 20)
+/* Enough for a few waiting calls, but not for a range reader as well. */
+#define ONLY_CALLS 6000
 
 static int
 setup_keys(void **state)
@@ -110,7 +112,7 @@ a_list_waits_for_memory_that_others_hold(void **state)
 	Client *list;
 
 	(void) state;
-	budget.limit = budget.taken + 1024 * 1024;
+	budget.limit = budget.taken + ONLY_CALLS;
 	list = begin_sorted_list();
 	later(9 * SECOND);
 	assert_false(list->answered);
@@ -120,10 +122,114 @@ a_list_waits_for_memory_that_others_hold(void **state)
 	assert_true(list->answered && list->code == 0);
 	call_end(list);
 
-	budget.limit = budget.taken + 1024 * 1024;
+	budget.limit = budget.taken + ONLY_CALLS;
 	list = begin_sorted_list();
 	later(10 * SECOND);
 	expect_failure(list, RUSD_MEMORY_EXCEEDED);
+}
+
+static void
+a_short_list_needs_little_sort_memory(void **state)
+{
+	Client *list;
+
+	(void) state;
+	budget.limit = budget.taken + 2 * READ_MEMORY;
+	list = begin_sorted_list();
+	assert_true(list->answered && list->code == 0);
+	assert_true(list->reply.length > VALUE_BYTES);
+	call_end(list);
+}
+
+static void
+time_in_a_moving_queue_does_not_count(void **state)
+{
+	static Client *reads[BURST];
+	uint32_t ended = 0;
+
+	(void) state;
+	for (uint32_t i = 0; i < BURST; i++)
+		reads[i] = begin_sorted_list();
+	later(20 * SECOND);
+	for (int round = 0; round < 2; round++)
+	{
+		turn();
+		while (reads[ended]->answered)
+			call_end(reads[ended++]);
+	}
+	budget.limit = budget.taken;
+	turn();
+	for (; ended < BURST; ended++)
+	{
+		assert_false(reads[ended]->answered);
+		call_end(reads[ended]);
+	}
+}
+
+/* Reads the responses as they come, and returns how many calls have failed. */
+static uint32_t
+count_refusals(Client **calls)
+{
+	uint32_t refused = 0, ended = 0;
+
+	for (uint32_t round = 0; round < BURST && ended < BURST; round++)
+	{
+		size_t unsent = 0;
+
+		turn();
+		for (uint32_t i = 0; i < BURST; i++)
+			if (calls[i] != NULL && calls[i]->answered)
+			{
+				refused += calls[i]->code != 0;
+				assert_true(calls[i]->code != 0 || calls[i]->reply.length > VALUE_BYTES);
+				unsent += calls[i]->reply.length;
+				call_end(calls[i]);
+				calls[i] = NULL;
+				ended++;
+			}
+		assert_in_range(unsent, 0, MEMORY_BYTES / 16);
+	}
+	assert_int_equal(ended, BURST);
+	assert_int_equal(rpc->unsent_bytes, 0);
+	return refused;
+}
+
+static void
+responses_to_writes_wait(void **state)
+{
+	static uint8_t value[VALUE_BYTES];
+	static Client *puts[BURST];
+	Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+	Client *small;
+
+	(void) state;
+	put.key = data_of(bytes_of("large"));
+	put.value = data_of((Bytes){value, sizeof(value)});
+	put.prev_kv = true;
+	for (uint32_t i = 0; i < BURST; i++)
+	{
+		puts[i] = call_begin("/etcdserverpb.KV/Put", &put);
+		assert_int_equal(serve(), 1);
+		turn();
+	}
+	put_now("small", 10);
+	small = begin_range("small", "", false);
+	assert_true(small->answered);
+	call_end(small);
+	assert_int_equal(count_refusals(puts), 0);
+}
+
+static void
+range_streams_wait(void **state)
+{
+	static Client *streams[BURST];
+	Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+	(void) state;
+	range.key = data_of(bytes_of("large"));
+	for (uint32_t i = 0; i < BURST; i++)
+		streams[i] = call_begin("/etcdserverpb.KV/RangeStream", &range);
+	assert_int_equal(count_refusals(streams), 0);
 }
 
 int
@@ -132,6 +238,12 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_burst_is_served_as_fast_as_it_is_sent, setup_keys,
 										teardown),
+		cmocka_unit_test_setup_teardown(a_short_list_needs_little_sort_memory, setup_keys,
+										teardown),
+		cmocka_unit_test_setup_teardown(time_in_a_moving_queue_does_not_count, setup_keys,
+										teardown),
+		cmocka_unit_test_setup_teardown(responses_to_writes_wait, setup_keys, teardown),
+		cmocka_unit_test_setup_teardown(range_streams_wait, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(waiting_reads_can_be_cancelled, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(a_list_waits_for_memory_that_others_hold, setup_keys,
 										teardown)};

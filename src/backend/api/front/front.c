@@ -65,11 +65,12 @@ call_deliver(RpcCall *call)
 		audit_call(call, has_failed ? call->answer.code : 0);
 	if (has_failed)
 		secret_forget_unused(call);
+	else if (unlikely(call->has_queued))
+		call->rpc->memory_progress_ns = call->rpc->now_ns;
 	if (call->answer.kind == ANSWER_BYTES)
 	{
 		work_charge(call->rpc, call->answer.length / BYTES_PER_WORK);
-		call->unsent_bytes = (uint32_t) Min(call->answer.length, SMALL_ANSWER);
-		call->rpc->unsent_bytes += call->unsent_bytes;
+		answer_count_unsent(call);
 	}
 	call->bounded = false;
 	if (call->stage == CALL_STREAMS)
@@ -535,7 +536,7 @@ run_excess(Rpc *rpc, Limiter *limiter)
 
 		call_to_list(call, LIST_NONE);
 		call->has_queued = list == LIST_EXCESS_READS;
-		/* A read that has waited for memory may be a transaction, or have no deadline. */
+		/* A call that has waited for memory may be a write, or have no deadline. */
 		if (limiter_of(call) != NULL)
 			limiter_admit(limiter_of(call), call);
 		run_step(call);

@@ -21,13 +21,14 @@
 #define UNSENT_TIGHT_DIVISOR 256
 /* Shorter responses overtake the queue, up to twice that limit. */
 #define SHORT_ANSWER 4096
-/* As for large requests: if long-lived calls hold the memory, a read fails after this time. */
+/* If long-lived calls hold the memory, a read fails once its queue has stalled for this long. */
 #define MEMORY_WAIT_MAX_NS UINT64_C(10000000000)
 
 static bool
 memory_is_tight(const Rpc *rpc)
 {
-	return atomic_load_explicit(rpc->shm->memory_is_tight, memory_order_relaxed) != 0;
+	return atomic_load_explicit(rpc->shm->memory_is_tight, memory_order_relaxed) != 0 ||
+		   (rpc->gate != NULL && rpc->gate->is_tight);
 }
 
 static uint64_t
@@ -85,7 +86,8 @@ answer_await_memory(RpcCall *call)
 	/* It was this call's turn, so an allocation has failed.  Other connections signal nothing. */
 	if (is_next_for_memory(call))
 	{
-		if (rpc->unsent_bytes == 0 && rpc->now_ns - call->waits_ns >= MEMORY_WAIT_MAX_NS)
+		if (rpc->unsent_bytes == 0 &&
+			rpc->now_ns >= Max(call->waits_ns, rpc->memory_progress_ns) + MEMORY_WAIT_MAX_NS)
 			return RUSD_MEMORY_EXCEEDED;
 		rpc->memory_retry_ns = rpc->now_ns + RETRY_NS;
 	}
@@ -98,6 +100,13 @@ answer_await_memory(RpcCall *call)
 }
 
 void
+answer_count_unsent(RpcCall *call)
+{
+	call->unsent_bytes = (uint32_t) Min(call->answer.length, SMALL_ANSWER);
+	call->rpc->unsent_bytes += call->unsent_bytes;
+}
+
+void
 answer_release_memory(Rpc *rpc, uint64_t bytes)
 {
 	Assert(bytes <= rpc->unsent_bytes);
@@ -107,6 +116,9 @@ answer_release_memory(Rpc *rpc, uint64_t bytes)
 
 /* ==== ranges ==== */
 
+/* fit_limit() works outside the slices, for each range of a transaction.  Inner pages need no keys. */
+#define FIT_KEYS 32
+
 /* Memory for sorting is left out, or one sorted list would hold up all other reads. */
 static uint64_t
 unsent_cost(const OpenRange *open)
@@ -114,16 +126,43 @@ unsent_cost(const OpenRange *open)
 	return Min(open->memory, SMALL_ANSWER);
 }
 
+/*
+ * Sorting takes memory for as many keys as the limit allows.  So this lowers the limit to the number
+ * of keys in the range, which leaves the result as it is, if they can be counted quickly.
+ */
+static void
+fit_limit(const Snapshot *snapshot, RangeSpec *spec)
+{
+	RangeSpec counting = *spec;
+	uint64_t left = FIT_KEYS;
+	RangeReader *reader;
+	Measured found;
+
+	counting.count_only = true;
+	if (range_open(snapshot, &counting, &reader) != RUSD_OK)
+		return;
+	range_limit(reader, &left);
+	if (range_measure(reader, &found.count, &found.bytes, &found.more) == RUSD_OK &&
+		(spec->limit <= 0 || spec->limit > found.count))
+		spec->limit = Max(found.count, 1);
+	range_close(reader);
+}
+
 static Status
 open_range(Rpc *rpc, const Snapshot *snapshot, const RangeSpec *spec, OpenRange *open)
 {
+	RangeSpec fitted = *spec;
 	Status status;
 
+	if (unlikely(range_memory(spec) > READ_MEMORY))
+		fit_limit(snapshot, &fitted);
 	open->reader = NULL;
-	open->memory = range_memory(spec);
-	if (!rpc->budget->take(rpc->budget, open->memory))
+	open->memory = range_memory(&fitted);
+	/* A list that lacks sort memory waits, which must not count as a refusal. */
+	if ((open->memory > READ_MEMORY && !budget_has_space(rpc->budget, open->memory)) ||
+		!rpc->budget->take(rpc->budget, open->memory))
 		return RUSD_MEMORY_EXCEEDED;
-	status = range_open(snapshot, spec, &open->reader);
+	status = range_open(snapshot, &fitted, &open->reader);
 	if (status == RUSD_OK)
 	{
 		range_use_spare(open->reader, rpc->budget);
@@ -302,6 +341,7 @@ typedef struct PartSource
 {
 	NetSource source;
 	RpcCall *call;
+	const Snapshot *snapshot;
 	const AnswerPart *parts;
 	uint32_t count;
 	uint32_t current;
@@ -325,7 +365,7 @@ pull_range(PartSource *answer, const AnswerPart *part, uint8_t *buffer, size_t m
 	if (answer->open.reader == NULL)
 	{
 		answer->is_measured = false;
-		status = open_range(call->rpc, &call->kept->snapshot, part->spec, &answer->open);
+		status = open_range(call->rpc, answer->snapshot, part->spec, &answer->open);
 		if (status != RUSD_OK)
 			return status;
 		read_by_turns(call, &answer->open);
@@ -394,8 +434,8 @@ answer_source_close(NetSource *source)
 }
 
 Status
-answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t length,
-			OpenRange *first)
+answer_send(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts, uint32_t count,
+			uint64_t length, OpenRange *first)
 {
 	PartSource *answer = NULL;
 
@@ -410,6 +450,7 @@ answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t len
 	}
 	answer->source = (NetSource){.pull = answer_source_pull, .close = answer_source_close};
 	answer->call = call;
+	answer->snapshot = snapshot;
 	answer->parts = parts;
 	answer->count = count;
 	if (first != NULL)
@@ -420,6 +461,9 @@ answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t len
 	}
 	call->holds |= HOLD_SOURCE;
 	call->answer = (Answer){.kind = ANSWER_SOURCE, .length = length, .source = &answer->source};
+	/* Its readers are opened while it is sent, when it can no longer wait. */
+	if (first == NULL)
+		answer_count_unsent(call);
 	return RUSD_OK;
 }
 
@@ -468,12 +512,28 @@ write_answer_keep(RpcCall *call, WriteAnswer *answer)
 
 	if (answer->measuring.is_sliced)
 		return RUSD_OK;
-	answer->must_keep = true;
+	answer->must_keep = answer->is_long || answer->parts != NULL;
 	status = snapshot_of_answer(call->rpc, &answer->reply, &call->kept);
 	answer->measuring.is_sliced = status == RUSD_OK;
 	/* The write has succeeded, so T_req must not fail it. */
 	call->bounded &= status != RUSD_OK;
 	return status;
+}
+
+/*
+ * A write has taken effect and pins its root, so it overtakes long reads, and waits only for its own
+ * connection's responses.  It leaves part of the limit to short reads.
+ */
+static bool
+write_answer_must_wait(const RpcCall *call, const WriteAnswer *answer)
+{
+	Rpc *rpc = call->rpc;
+
+	if (rpc->unsent_bytes == 0 || (answer->reply.flags & REPLY_PINNED) == 0 || answer->is_long ||
+		call->method == NULL)
+		return false;
+	return rpc->unsent_bytes >= unsent_limit(rpc) / 4 * 5 ||
+		   (memory_is_tight(rpc) && !budget_has_space(rpc->budget, READ_MEMORY));
 }
 
 static Status
@@ -485,9 +545,15 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 		status = measure_begin_slice(call, &answer->measuring);
 	if (status != RUSD_OK)
 		return status;
+	if (unlikely(write_answer_must_wait(call, answer)))
+	{
+		status = write_answer_keep(call, answer);
+		return status == RUSD_OK ? answer_await_memory(call) : status;
+	}
 	status = answer->parts == NULL ? answer->measure(call) : RUSD_OK;
 	if (status == RUSD_AGAIN)
 	{
+		answer->is_long = true;
 		status = write_answer_keep(call, answer);
 		return status == RUSD_OK ? call_yield(call) : status;
 	}
@@ -495,10 +561,11 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 		return status;
 	if (answer->length > LARGEST_ANSWER)
 		return RUSD_ANSWER_TOO_LARGE;
-	if (answer->length <= SMALL_ANSWER && !answer->measuring.is_sliced)
+	if (answer->length <= SMALL_ANSWER && !answer->is_long)
 		return answer_encode(call, &answer->snapshot, answer->parts, answer->count);
 	status = write_answer_keep(call, answer);
-	return status == RUSD_OK ? answer_send(call, answer->parts, answer->count, answer->length, NULL)
+	return status == RUSD_OK ? answer_send(call, &answer->snapshot, answer->parts, answer->count,
+										   answer->length, NULL)
 							 : status;
 }
 

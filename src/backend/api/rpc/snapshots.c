@@ -186,6 +186,14 @@ snapshot_of_answer(Rpc *rpc, const Reply *reply, SharedSnapshot **result)
 	/* If no call uses the snapshot of this turn, its place can be given to another one. */
 	if (rpc->current != NULL && rpc->current->refs == 1)
 		snapshot_turn_end(rpc);
+	for (shared = rpc->snapshots; shared < rpc->snapshots + SNAPSHOT_PINS; shared++)
+		if (shared->refs > 0 && shared->snapshot.root.number == reply->root &&
+			!snapshot_is_ended(&shared->snapshot))
+		{
+			*result = snapshot_reference(shared);
+			reply_unpin(rpc, reply);
+			return RUSD_OK;
+		}
 	shared = free_snapshot(rpc, &others);
 	if (shared == NULL || !others)
 		return RUSD_AGAIN;

@@ -189,7 +189,7 @@ answer_keys(RpcCall *call)
 	if (length > SMALL_ANSWER)
 		status = snapshot_keep(call, answer->range.measuring.shared);
 	if (status == RUSD_OK && call->kept != NULL)
-		status = answer_send(call, answer->parts, 2, length, open);
+		status = answer_send(call, &call->kept->snapshot, answer->parts, 2, length, open);
 	else if (status == RUSD_OK)
 	{
 		memcpy(scratch, head.data, head.length);
@@ -208,7 +208,6 @@ begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 {
 	const Etcdserverpb__RangeRequest *range = call->request;
 	KeysAnswer *answer = call->state;
-	RangeSpec spec;
 	Status status;
 
 	if (is_simple_get(range))
@@ -217,8 +216,7 @@ begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 		if (status != RUSD_AGAIN)
 			return status;
 	}
-	range_spec(range, view_main, 0, &spec);
-	if (!answer_has_memory(call, READ_MEMORY + range_memory(&spec)))
+	if (!answer_has_memory(call, READ_MEMORY))
 		return answer_await_memory(call);
 	if (answer == NULL)
 		answer = arena_alloc(&call->arena, sizeof(*answer));
@@ -476,10 +474,16 @@ answer_stream(RpcCall *call)
 static Status
 begin_stream(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 {
-	RangeStream *stream = arena_zalloc(&call->arena, sizeof(*stream));
+	RangeStream *stream = call->state;
+	Status status;
 
+	if (!answer_has_memory(call, READ_MEMORY))
+		return answer_await_memory(call);
 	if (stream == NULL)
-		return RUSD_MEMORY_EXCEEDED;
+		stream = arena_alloc(&call->arena, sizeof(*stream));
+	if (stream == NULL)
+		return answer_await_memory(call);
+	memset(stream, 0, sizeof(*stream));
 	stream->source = (NetSource){
 		.pull = range_stream_pull, .close = range_stream_close, .next = range_stream_next};
 	stream->call = call;
@@ -488,7 +492,8 @@ begin_stream(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 		header_encode(rpc_control(call->rpc), shared->snapshot.root.revision, stream->tail);
 	call->state = stream;
 	stream->range.on_measured = answer_stream;
-	return measure_first(call, &stream->range, shared, view_main);
+	status = measure_first(call, &stream->range, shared, view_main);
+	return status == RUSD_MEMORY_EXCEEDED ? answer_await_memory(call) : status;
 }
 
 /* Also refuses the sort orders and filters that a stream does not support (KV-51). */
@@ -521,6 +526,14 @@ kv_range_stream(RpcCall *call)
 #define TAG_PREV_KV WIRE_TAG(2, WIRE_BYTES)
 #define TAG_PREV_KVS WIRE_TAG(3, WIRE_BYTES)
 
+typedef struct PreviousAnswer
+{
+	WriteAnswer write;
+	AnswerPart part;
+	RangeSpec spec;
+	uint8_t head[HEADER_MAX + RANGE_TAIL_MAX];
+} PreviousAnswer;
+
 /* Proposes a single put or delete. */
 static Status
 propose_op(RpcCall *call, EntryKind kind, const OpHeader *op, Bytes key, Bytes range_end,
@@ -532,18 +545,14 @@ propose_op(RpcCall *call, EntryKind kind, const OpHeader *op, Bytes key, Bytes r
 
 	if (payload == NULL)
 		return RUSD_MEMORY_EXCEEDED;
+	/* What the call needs to wait for its response is allocated before it can take effect. */
+	if ((op->flags & OP_PREV_KV) != 0 && call->measuring == NULL &&
+		(call->measuring = arena_zalloc(&call->arena, sizeof(PreviousAnswer))) == NULL)
+		return RUSD_MEMORY_EXCEEDED;
 	op_encode(payload + sizeof(EntryHeader), op, key, range_end, value);
 	return propose(call, kind, payload, length,
 				   (op->flags & OP_PREV_KV) != 0 ? ENTRY_WANTS_PIN : 0);
 }
-
-typedef struct PreviousAnswer
-{
-	WriteAnswer write;
-	AnswerPart part;
-	RangeSpec spec;
-	uint8_t head[HEADER_MAX + RANGE_TAIL_MAX];
-} PreviousAnswer;
 
 static Status
 measure_previous(RpcCall *call)
@@ -571,14 +580,9 @@ static Status
 answer_with_previous(RpcCall *call, const Reply *reply, const uint8_t *middle, size_t middle_length,
 					 Bytes key, Bytes range_end, uint8_t field_tag)
 {
-	PreviousAnswer *state = arena_zalloc(&call->arena, sizeof(*state));
+	PreviousAnswer *state = (PreviousAnswer *) call->measuring;
 	size_t head;
 
-	if (state == NULL)
-	{
-		reply_unpin(call->rpc, reply);
-		return RUSD_MEMORY_EXCEEDED;
-	}
 	state->spec = (RangeSpec){
 		.key = key, .range_end = range_end, .view_main = reply_main(reply), .field_tag = field_tag};
 	head = header_encode(rpc_control(call->rpc), reply->revision, state->head);

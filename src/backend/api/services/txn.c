@@ -454,7 +454,8 @@ measure_and_answer_txn(RpcCall *call)
 		return measure_end(call, status);
 	count_nodes(&read->walk);
 	status = call->kept != NULL
-				 ? answer_send(call, maker->parts, maker->count, maker->length, NULL)
+				 ? answer_send(call, read->walk.snapshot, maker->parts, maker->count, maker->length,
+							   NULL)
 				 : answer_encode(call, read->walk.snapshot, maker->parts, maker->count);
 	return measure_end(call, status);
 }
@@ -517,14 +518,9 @@ measure_written(RpcCall *call)
 static Status
 write_replied(RpcCall *call, const Reply *reply)
 {
-	WriteTxn *write = arena_zalloc(&call->arena, sizeof(*write));
+	WriteTxn *write = (WriteTxn *) call->measuring;
 
 	Check((reply->flags & REPLY_PINNED) != 0 || txn_answer_is_known(call->request));
-	if (write == NULL || walk_prepare(&write->walk, call) != RUSD_OK)
-	{
-		reply_unpin(call->rpc, reply);
-		return RUSD_MEMORY_EXCEEDED;
-	}
 	write->walk.measuring = &write->answer.measuring;
 	write->walk.snapshot = &write->answer.snapshot;
 	write->walk.main = reply_main(reply);
@@ -539,6 +535,15 @@ write_txn(RpcCall *call)
 {
 	const TxnState *state = call->state;
 
+	/* What the call needs to wait for its response is allocated before it can take effect. */
+	if (call->measuring == NULL)
+	{
+		WriteTxn *write = arena_zalloc(&call->arena, sizeof(*write));
+
+		if (write == NULL || walk_prepare(&write->walk, call) != RUSD_OK)
+			return RUSD_MEMORY_EXCEEDED;
+		call->measuring = &write->answer.measuring;
+	}
 	call->on_reply = write_replied;
 	return propose(call, ENTRY_TXN, state->payload, sizeof(EntryHeader) + state->ops_length,
 				   txn_answer_is_known(call->request) ? 0 : ENTRY_WANTS_PIN);

@@ -121,6 +121,7 @@ claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 		return false;
 	}
 	memory->claimed = total;
+	memory->gate.is_tight |= is_mostly_taken(total, memory->own_limit);
 	return true;
 }
 

@@ -51,6 +51,8 @@
 #define READY_POLL_MS 1000
 /* While memory is scarce, a connection with this many writes in flight is not read. */
 #define TIGHT_PROPOSALS 8
+/* A waiting get takes 2.5 kB, and a small transaction twice that.  The rest is for responses. */
+#define SMALL_CALL_BYTES (6 * 1024)
 #define LINGER_MS 500
 #define TLS_HEADER_LIST_MAX 1048896
 /*
@@ -190,12 +192,14 @@ set_up_session(Session *session)
 	session_memory_init(&session->memory, my_shm, my_slot, memory,
 						5 * (uint64_t) limits.message_max);
 	limits.gate = &session->memory.gate;
+	limits.calls_advised = (uint32_t) Min(session->memory.own_limit / SMALL_CALL_BYTES, INT32_MAX);
 	session->pages.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = wait_for_page};
 	status = front_create(my_shm, my_slot, &session->pages.access, &session->memory.budget,
 						  &session->rpc);
 	if (status != RUSD_OK)
 		return status;
+	session->rpc->gate = limits.gate;
 	if (config.client_cert_auth && session->stream.has_tls)
 		front_certify(session->rpc, stream_peer_name(&session->stream, name, sizeof(name)));
 	if (trace_ring != NULL)
@@ -648,6 +652,10 @@ static bool
 waits_for_writes(Session *session)
 {
 	if (likely(!session->memory.gate.is_tight) || session->rpc->proposals < TIGHT_PROPOSALS)
+		return false;
+	/* If most calls wait for their responses, only the client's window updates free memory. */
+	if (answer_memory_due(session->rpc) == UINT64_MAX &&
+		session->rpc->proposals < session->rpc->live_count / 2)
 		return false;
 	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
 	(void) session_memory_before_read(&session->memory);

@@ -105,6 +105,9 @@ alloc_in_new_chunk(Arena *arena, size_t size)
 	size_t want = arena->chunks == NULL ? first : 2 * arena->chunks->size;
 	ArenaChunk *chunk;
 
+	/* There may be thousands of arenas with a small first chunk, so theirs only double the total. */
+	if (first < ARENA_SMALL)
+		want = Min(want, arena->taken);
 	want = Min(Max(want, first), ARENA_LARGE);
 	/*
 	 * A large allocation gets a chunk of its own, so that the rest of the present chunk can still

@@ -134,8 +134,8 @@ typedef enum CallList
 	LIST_SHARE,
 	LIST_BACKLOG, /* the call is new, and the iteration had no work left for its first step */
 	/*
-	 * The call is new, and the connection is at its limit for such calls (limiter.c).  A read may
-	 * also wait here for memory (answer.c).
+	 * The call is new, and the connection is at its limit for such calls (limiter.c).  A read or
+	 * the response to a write may also wait here for memory (answer.c).
 	 */
 	LIST_EXCESS_READS,
 	LIST_EXCESS_WRITES,

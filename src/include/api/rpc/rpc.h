@@ -144,6 +144,7 @@ struct Rpc
 	PagesMissed missed; /* by gets that wait in LIST_READY */
 	BackendArea *area;
 	MemoryBudget *budget;
+	const NetGate *gate;       /* of the connection, or NULL */
 	uint64_t request_limit_ns; /* T_req: 5 s and two election timeouts */
 	uint64_t election_ns;
 	bool times_calls; /* with --metrics=extensive: the time of each call is counted */
@@ -181,12 +182,13 @@ struct Rpc
 	bool is_cut_short;     /* this iteration has left due work for the next one */
 	uint64_t input_age_ns; /* the latest input had waited at least this long in the socket */
 	Limiter limiters[LIMITER_COUNT];
-	uint64_t unsent_bytes;    /* memory of encoded responses and range readers (answer.c) */
-	uint64_t memory_retry_ns; /* reads wait until then, because an allocation has failed */
-	WatchHub *watches;        /* NULL until there is a watch */
-	LockWaits *lock_waits;    /* NULL unless a call waits for a lock */
-	Hasher *hasher;           /* NULL until there is a password to hash */
-	Identities identities;    /* the users that the client's last tokens have named (identity.c) */
+	uint64_t unsent_bytes;       /* memory of encoded responses and range readers (answer.c) */
+	uint64_t memory_retry_ns;    /* reads wait until then, because an allocation has failed */
+	uint64_t memory_progress_ns; /* when a call that had queued last got its response */
+	WatchHub *watches;           /* NULL until there is a watch */
+	LockWaits *lock_waits;       /* NULL unless a call waits for a lock */
+	Hasher *hasher;              /* NULL until there is a password to hash */
+	Identities identities; /* the users that the client's last tokens have named (identity.c) */
 	/*
 	 * These fields are for activity.c.  The arrays have an element for requests with one answer, and
 	 * one for streams.
@@ -573,7 +575,8 @@ extern void reply_unpin(Rpc *rpc, const Reply *reply);
 extern int64_t reply_main(const Reply *reply);
 /*
  * Takes a snapshot of the root that a reply names.  Only then releases the reply's own pin, because
- * a root may be read only while a pin holds it.
+ * a root may be read only while a pin holds it.  Replies of one batch share the snapshot, so it
+ * serves only as a pin: its revision may be another reply's.
  *
  * Returns RUSD_AGAIN if no snapshot is free, and RUSD_SNAPSHOT_ENDED if the root is too old.  In
  * both cases the reply keeps its pin.
@@ -587,12 +590,14 @@ extern Status snapshot_of_answer(Rpc *rpc, const Reply *reply, SharedSnapshot **
 /* May a read now produce a response that takes this much memory? */
 extern bool answer_has_memory(const RpcCall *call, uint64_t bytes);
 /*
- * For a read that may not, or whose allocation has failed.  Its step must return the result, and
+ * For a call that may not, or whose allocation has failed.  Its step must return the result, and
  * runs again unless that is RUSD_MEMORY_EXCEEDED.
  */
 extern Status answer_await_memory(RpcCall *call);
 /* Returns when the next waiting read may run.  UINT64_MAX: after answer_release_memory(). */
 extern uint64_t answer_memory_due(const Rpc *rpc);
+/* Counts call->answer as unsent until the client has gone. */
+extern void answer_count_unsent(RpcCall *call);
 extern void answer_release_memory(Rpc *rpc, uint64_t bytes);
 
 /* What range_measure() has found. */
@@ -693,12 +698,13 @@ extern Status answer_encode(RpcCall *call, const Snapshot *snapshot, const Answe
 /*
  * Sends a large answer piece by piece.  The calling step must return the result.
  *
- * The ranges are read from call->kept.  `parts` and all that they point to must lie in call->arena.
+ * The ranges are read from `snapshot`, whose root call->kept pins.  `parts` and all that they point
+ * to must lie in call->arena.
  * If the first part with a range has an open and measured reader, `first` is this reader.  Otherwise
  * `first` is NULL.  The function takes over both the snapshot and the reader.
  */
-extern Status answer_send(RpcCall *call, const AnswerPart *parts, uint32_t count, uint64_t length,
-						  OpenRange *first);
+extern Status answer_send(RpcCall *call, const Snapshot *snapshot, const AnswerPart *parts,
+						  uint32_t count, uint64_t length, OpenRange *first);
 
 /* An answer that is read from the state that a write has made.  It must lie in call->arena. */
 typedef struct WriteAnswer
@@ -712,6 +718,7 @@ typedef struct WriteAnswer
 	uint64_t length;
 	Reply reply;
 	bool must_keep; /* the call needs a snapshot of its own before it can continue */
+	bool is_long;   /* measuring has taken more than one slice */
 } WriteAnswer;
 
 /*

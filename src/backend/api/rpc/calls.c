@@ -232,8 +232,7 @@ call_create(Rpc *rpc)
 	call->bounded = true;
 	call->times.pages_then = rpc->access->waited_ns;
 	arena_init(&call->arena, rpc->budget);
-	/* In a burst, the usual first chunk would be most of what a waiting transaction costs. */
-	if (unlikely(rpc->live_count >= 2 * SPARE_CALLS))
+	if (rpc->gate != NULL && net_gate_is_burst(rpc->gate, rpc->live_count))
 		call->arena.first = ARENA_LEAST;
 	age_begin(call);
 	rpc->live_count++;

@@ -129,8 +129,7 @@ stream_create(NetSession *session, int32_t id)
 			return NULL;
 		arena_init(&arena, session->budget);
 	}
-	/* In a burst, the usual first chunk would be most of what a waiting call costs. */
-	arena.first = h2->open_count >= FREE_STREAMS_MAX ? ARENA_LEAST : 0;
+	arena.first = net_gate_is_burst(session->limits.gate, h2->open_count) ? ARENA_LEAST : 0;
 	memset(stream, 0, offsetof(NetStream, refs));
 	stream->call.arena = arena;
 	stream->call.deadline_ns = UINT64_MAX;

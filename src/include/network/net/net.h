@@ -65,6 +65,16 @@ struct NetGate
 	uint64_t waits;  /* incremented by net/ for each request that has to wait */
 };
 
+/*
+ * Should a connection with this many calls give the next one ARENA_LEAST?  The usual first chunks
+ * save allocations, but in a burst they would be most of what a waiting call costs.
+ */
+static inline bool
+net_gate_is_burst(const NetGate *gate, uint32_t calls)
+{
+	return gate->is_tight || calls >= Min(gate->window / (16 * 1024), 256);
+}
+
 typedef struct NetLimits
 {
 	uint32_t message_max; /* longest gRPC message of a request, in bytes (RPC-20) */

@@ -35,10 +35,10 @@ PASSED = "passed"               # a file in the directory of a seed
 Result = dict[str, Any]
 
 
-def run(server: str, traffic: str, seed: int, directory: Path) -> Result:
+def run(server: str, traffic: str, seed: int, directory: Path, cutoff: float) -> Result:
     directory.mkdir(parents=True)
     with open(directory / "run.log", "w") as log, tempfile.TemporaryDirectory(prefix="rusd-load.") as data:
-        done = subprocess.run([*alone.COMMAND, sys.executable, HERE / "trial.py", server, traffic, str(seed), directory],
+        done = subprocess.run([*alone.COMMAND, sys.executable, HERE / "trial.py", server, traffic, str(seed), directory, str(cutoff)],
                               env=dict(os.environ, TMPDIR=data, PYTHONPATH=str(HERE.parent / "lib")), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     check(done.returncode == 0, "no result: see %s" % (directory / "run.log"))
     return json.loads((directory / "result.json").read_text())
@@ -66,26 +66,28 @@ def findings(ours: Result, etcd: Result, environment: Environment, program: Prog
             found["error", operation] = "%s failed %d times, with etcd %d times: %s" % (operation, failed(ours, operation), failed(etcd, operation), texts)
     # Failures shorten a run.  For the time to connect after a client has vanished, trial.py has a deadline instead.
     for step, seconds in ours["seconds"].items() if not etcd["failures"] else ():
-        if seconds > FACTOR * etcd["seconds"][step] + NOISE + environment.commit_seconds and not (step == "connect" and program.vanish):
+        if seconds > FACTOR * etcd["seconds"].get(step, 0) + NOISE + environment.commit_seconds and not (step == "connect" and program.vanish):
             found["time", step] = "%s took %.1f s, with etcd %.1f s" % (step, seconds, etcd["seconds"][step])
     return found
 
 
-def needs_comparison(ours: Result, seed: int) -> bool:
-    """False if no result of etcd could lead to a finding."""
+def possible_findings(ours: Result, seed: int) -> set[tuple[str, str]]:
     ideal = {"seconds": dict.fromkeys(["requests", *ours["seconds"]], 0), "failures": {}, "oom_kills": 0, "exits": 0}
-    return bool(findings(ours, ideal, *draw(seed)))
+    return set(findings(ours, ideal, *draw(seed)))
 
 
 def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directory: Path, report: list[str]) -> list[str]:
     for number in range(1, RUNS_FOR_TIME + 1):
-        results = {}
-        for name in ("rusd", "etcd"):
-            results[name] = run(servers[name], traffic, seed, directory / ("%s-%d" % (name, number)))
-            report.append("%s: %s" % (name, described(results[name])))
-            if not needs_comparison(results["rusd"], seed):
-                return []
-        found = findings(results["rusd"], results["etcd"], *draw(seed))
+        ours = run(servers["rusd"], traffic, seed, directory / ("rusd-%d" % number), 0)
+        report.append("rusd: " + described(ours))
+        if not (possible := possible_findings(ours, seed)):
+            return []
+        # Once etcd has taken this long, the rest of its run cannot add a finding.
+        may_cut = number == 1 and all(kind == "time" and step != "events" for kind, step in possible)
+        cutoff = ours["seconds"]["requests"] / FACTOR if may_cut else 0
+        etcd = run(servers["etcd"], traffic, seed, directory / ("etcd-%d" % number), cutoff)
+        report.append("etcd%s: %s" % (", cut off" if may_cut else "", described(etcd)))
+        found = findings(ours, etcd, *draw(seed))
         if number == 1:
             repeated = set(found)
         repeated &= set(found)

@@ -1,6 +1,6 @@
 """Runs one seed on one server for compare_load.py, which starts this file in namespaces of its own.
 
-    trial.py SERVER TRAFFIC SEED DIRECTORY      writes result.json and the server logs there
+    trial.py SERVER TRAFFIC SEED DIRECTORY CUTOFF       writes result.json and the server logs there
 
 test/bench/trial.py
 """
@@ -91,17 +91,18 @@ def prepare(bed: Testbed, traffic: Traffic, environment: Environment, real_syncs
         bed.wan.impair(host.address, delay=environment.rtt_ms / 2000)
 
 
-def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: Program) -> None:
+def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: Program, cutoff: float) -> None:
     prepare(bed, traffic, environment, real_syncs=program.fill > 0)         # dirty pages count toward the memory limit
     if traffic.failures:
         return
     if program.vanish:
         traffic.vanish()
         traffic.settings.update(ConnectDeadline=REPLACEMENT_DEADLINE)
+    traffic.settings.update(Cutoff=cutoff)
     traffic.run("run")
 
 
-def main(server: str, client: str, seed: str, directory: str) -> None:
+def main(server: str, client: str, seed: str, directory: str, cutoff: str) -> None:
     environment, program = draw(int(seed))
     alone.enter()
     with contextlib.ExitStack() as cleanup, Testbed(server, ["--bcrypt-cost=4"], environment.members) as bed:
@@ -115,7 +116,7 @@ def main(server: str, client: str, seed: str, directory: str) -> None:
         for group in groups:
             group.limit(environment.memory_mib * MIB)
         try:
-            measure(bed, traffic, environment, program)
+            measure(bed, traffic, environment, program, float(cutoff))
         finally:
             for host in bed.hosts:
                 host.disk.delay = 0

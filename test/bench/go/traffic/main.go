@@ -44,6 +44,7 @@ var settings struct {
 	Concurrency, Rounds             int
 	Connections, Size, Keys, Fill   int
 	RequestTimeout, ConnectDeadline float64
+	Cutoff                          float64 // seconds of requests after which the run ends; 0: none
 }
 
 var result = struct {
@@ -107,6 +108,8 @@ func step(name string, workers int, work func(worker int) bool) bool {
 		})
 	}
 	group.Wait()
+	result.lock.Lock()
+	defer result.lock.Unlock()
 	result.Seconds[name] = time.Since(began).Seconds()
 	return !failed.Load()
 }
@@ -237,6 +240,15 @@ func run(halfway func()) {
 	}
 	var completed atomic.Int64
 	began := time.Now()
+	if settings.Cutoff > 0 {
+		time.AfterFunc(time.Duration(settings.Cutoff*float64(time.Second)), func() {
+			result.lock.Lock()
+			if _, isDone := result.Seconds["requests"]; !isDone {
+				result.Seconds["requests"] = time.Since(began).Seconds()
+			}
+			exit()
+		})
+	}
 	step("requests", settings.Concurrency, func(worker int) bool {
 		for round := 0; round < settings.Rounds && time.Since(began) < runLimit; round++ {
 			n, kind := round*settings.Concurrency+worker, settings.Kinds[(round+worker)%len(settings.Kinds)]
@@ -256,6 +268,12 @@ func run(halfway func()) {
 	})
 }
 
+// exit prints the result, whose lock the caller holds.
+func exit() {
+	check(json.NewEncoder(os.Stdout).Encode(&result))
+	os.Exit(0)
+}
+
 func main() {
 	check(json.Unmarshal([]byte(os.Args[2]), &settings))
 	value = noise(settings.Size)
@@ -271,5 +289,5 @@ func main() {
 		os.Stdin.Read(make([]byte, 1))
 	}
 	result.lock.Lock()
-	check(json.NewEncoder(os.Stdout).Encode(&result))
+	exit()
 }

@@ -15,6 +15,7 @@ SMALL = ["--backend-memory=64MiB", "--shared-buffers=64MiB", "--wal-buffers=8MiB
 # A connection gets 4 MiB.
 TINY = ["--backend-memory=8MiB", "--max-request-bytes=100000", "--election-timeout=%d" % (6 * STEADY_MS)]
 PUTS = 2500
+SORT_BY_MOD = 3
 
 
 @pytest.mark.parametrize("count, flags", [(1, []), (3, ["--max-dedicated-backends=0"])], ids=["dedicated", "pooled-follower"])
@@ -57,7 +58,7 @@ def test_reads_wait(node, client, kind):
 
 
 @pytest.mark.node(flags=TINY)
-@pytest.mark.parametrize("options", [{}, {"range_end": b"l", "sort_target": "MOD"}], ids=["gets", "sorted"])
+@pytest.mark.parametrize("options", [{}, {"range_end": b"l", "sort_target": SORT_BY_MOD}], ids=["gets", "sorted"])
 def test_more_calls_than_fit(node, client, options):
     client.put(b"k", noise(5000))
     with standing_still(*node.of_kind("backend")):

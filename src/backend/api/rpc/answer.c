@@ -34,9 +34,13 @@ memory_is_tight(const Rpc *rpc)
 static uint64_t
 unsent_limit(const Rpc *rpc)
 {
-	uint64_t divisor = memory_is_tight(rpc) ? UNSENT_TIGHT_DIVISOR : UNSENT_DIVISOR;
+	uint64_t memory = rpc->shm->layout.backend_memory;
+	uint64_t low = Max(memory / UNSENT_TIGHT_DIVISOR, 4 * SMALL_ANSWER);
+	/* The window is an equal share, so that the limits of many connections still fit together. */
+	uint64_t share = rpc->gate != NULL ? rpc->gate->window : UINT64_MAX;
 
-	return Max(rpc->shm->layout.backend_memory / divisor, 4 * SMALL_ANSWER);
+	return memory_is_tight(rpc) ? Min(low, share / 4)
+								: Max(low, Min(memory / UNSENT_DIVISOR, share));
 }
 
 uint64_t

@@ -24,14 +24,13 @@ from testbed import Testbed
 
 ENVIRONMENT = Environment(members=3, rtt_ms=30, sync_ms=0, tls=False, users=True, memory_mib=0, limit="visible", endpoint="follower")
 SERIAL_ROUNDS = 8
-# The operation of go/traffic, how many run at once, and what an administrator does meanwhile.
-LOADS = {"one put": ("put", 1, []),
-         "one get": ("get", 1, []),
-         "one put while users are added": ("put", 1, ["auth"]),
-         "4,000 puts at once": ("put", 4000, []),
-         "4,000 gets at once": ("get", 4000, []),
-         "1,000 lists of 100 keys at once": ("list", 1000, []),
-         "1,000 new watches at once": ("watch", 1000, [])}
+# The operation of go/traffic, and how many run at once.
+LOADS = {"one put": ("put", 1),
+         "one get": ("get", 1),
+         "4,000 puts at once": ("put", 4000),
+         "4,000 gets at once": ("get", 4000),
+         "1,000 lists of 100 keys at once": ("list", 1000),
+         "1,000 new watches at once": ("watch", 1000)}
 
 
 def milliseconds(traffic: trial.Traffic, program: Program) -> float:
@@ -43,7 +42,7 @@ def milliseconds(traffic: trial.Traffic, program: Program) -> float:
 
 def measure(server: str, client: str, divisor: int) -> dict[str, float]:
     programs = {name: Program([kind], max(count // divisor, 1), SERIAL_ROUNDS if count == 1 else 1, connections=1, size=VALUE, keys=LIST_KEYS,
-                              background=background, fill=0, vanish=False) for name, (kind, count, background) in LOADS.items()}
+                              background=[], fill=0, vanish=False) for name, (kind, count) in LOADS.items()}
     alone.enter()
     with Testbed(server, ["--bcrypt-cost=4"], ENVIRONMENT.members) as bed:
         traffic = trial.Traffic(client, {"size": VALUE, "keys": LIST_KEYS, "Users": ENVIRONMENT.users})

@@ -55,7 +55,7 @@ var result = struct {
 
 var (
 	forever = context.Background()
-	prefix  = fmt.Sprintf("/%d/", os.Getpid()) // keeps a run clear of its predecessors' locks and users
+	prefix  = fmt.Sprintf("/%d/", os.Getpid()) // keeps a run clear of its predecessors' keys
 	value   string
 )
 

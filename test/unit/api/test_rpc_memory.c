@@ -232,6 +232,27 @@ range_streams_wait(void **state)
 	assert_int_equal(count_refusals(streams), 0);
 }
 
+static void
+unsent_status_responses_are_small(void **state)
+{
+	static Client *calls[BURST];
+	Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	Etcdserverpb__MemberListRequest members = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	uint32_t refused = 0;
+
+	(void) state;
+	budget.limit = budget.taken + (size_t) BURST * ONLY_CALLS;
+	for (uint32_t i = 0; i < BURST; i++)
+		calls[i] = i % 2 == 0 ? call_begin("/etcdserverpb.Maintenance/Status", &status)
+							  : call_begin("/etcdserverpb.Cluster/MemberList", &members);
+	for (uint32_t i = 0; i < BURST; i++)
+	{
+		refused += !calls[i]->answered || calls[i]->code != 0;
+		call_end(calls[i]);
+	}
+	assert_int_equal(refused, 0);
+}
+
 int
 main(void)
 {
@@ -244,6 +265,7 @@ main(void)
 										teardown),
 		cmocka_unit_test_setup_teardown(responses_to_writes_wait, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(range_streams_wait, setup_keys, teardown),
+		cmocka_unit_test_setup_teardown(unsent_status_responses_are_small, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(waiting_reads_can_be_cancelled, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(a_list_waits_for_memory_that_others_hold, setup_keys,
 										teardown)};

@@ -346,18 +346,16 @@ answer_from(RpcCall *call, const Snapshot *snapshot, const MemberChange *change)
 	Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
 	Etcdserverpb__MemberAddResponse added = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
 	Etcdserverpb__Member member = ETCDSERVERPB__MEMBER__INIT;
-	MemberList *list = arena_alloc(&call->arena, sizeof(*list));
+	MemberList list;
 	Etcdserverpb__ResponseHeader header;
 	bool removes = change != NULL && change->entry.action == MEMBER_REMOVE;
 	Status status;
 
-	if (list == NULL)
-		return RUSD_MEMORY_EXCEEDED;
 	header_fill_at(call->rpc, &header, 0);
-	status = read_members(snapshot, removes ? change->entry.member_id : 0, list);
+	status = read_members(snapshot, removes ? change->entry.member_id : 0, &list);
 	response.header = added.header = &header;
-	response.n_members = added.n_members = list->count;
-	response.members = added.members = list->pointers;
+	response.n_members = added.n_members = list.count;
+	response.members = added.members = list.pointers;
 	if (status == RUSD_OK && change != NULL && change->entry.action == MEMBER_ADD)
 	{
 		member.id = change->entry.member_id;
@@ -369,8 +367,8 @@ answer_from(RpcCall *call, const Snapshot *snapshot, const MemberChange *change)
 	}
 	else if (status == RUSD_OK)
 		status = call_answer_message(call, &response.base);
-	for (size_t i = 0; i < list->count; i++)
-		store_member_free(&list->stored[i]);
+	for (size_t i = 0; i < list.count; i++)
+		store_member_free(&list.stored[i]);
 	return status;
 }
 

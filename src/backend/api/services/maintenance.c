@@ -351,31 +351,28 @@ alarm_answer(RpcCall *call)
 	uint32_t type = (uint32_t) request->alarm;
 	bool changed = call->state != NULL;
 	SharedSnapshot *shared;
-	AlarmList *list;
+	AlarmList list;
 	uint32_t found = 0;
 	/* The applier publishes the change before it replies, so the newest state has it. */
 	Status status = snapshot_current(call->rpc, &shared);
 
 	if (status != RUSD_OK)
 		return status;
-	list = arena_alloc(&call->arena, sizeof(*list));
-	if (list == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	list->count = 0;
+	list.count = 0;
 	if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
-		status = store_alarms(&shared->snapshot, list->stored, ALARMS_MAX, &found);
+		status = store_alarms(&shared->snapshot, list.stored, ALARMS_MAX, &found);
 	else if (changed)
-		maintenance_add_alarm(list, request->memberid, type);
+		maintenance_add_alarm(&list, request->memberid, type);
 	if (status != RUSD_OK)
 		return status;
 	/* The type NONE means all of them (MAINT-2). */
 	for (uint32_t i = 0; i < Min(found, ALARMS_MAX); i++)
-		if (type == ETCDSERVERPB__ALARM_TYPE__NONE || list->stored[i].alarm == type)
-			maintenance_add_alarm(list, list->stored[i].member_id, list->stored[i].alarm);
+		if (type == ETCDSERVERPB__ALARM_TYPE__NONE || list.stored[i].alarm == type)
+			maintenance_add_alarm(&list, list.stored[i].member_id, list.stored[i].alarm);
 	header_fill_at(call->rpc, &header, shared->snapshot.root.revision);
 	response.header = &header;
-	response.n_alarms = list->count;
-	response.alarms = list->pointers;
+	response.n_alarms = list.count;
+	response.alarms = list.pointers;
 	return call_answer_message(call, &response.base);
 }
 
@@ -540,27 +537,24 @@ maintenance_status(RpcCall *call)
 	SharedSnapshot *shared;
 	const RootState *root;
 	const ControlState *control = rpc_control(rpc);
-	StatusText *text;
+	StatusText text;
 	Status status = snapshot_for_read(call, true, &shared);
 	Status leader = status == RUSD_OK ? leader_status(call, control) : status;
 
 	if (leader != RUSD_OK && leader != RUSD_NO_LEADER)
 		return leader;
-	text = arena_alloc(&call->arena, sizeof(*text));
-	if (text == NULL)
-		return RUSD_MEMORY_EXCEEDED;
-	list_errors(rpc, control, &shared->snapshot, leader == RUSD_OK, text);
+	list_errors(rpc, control, &shared->snapshot, leader == RUSD_OK, &text);
 	status = store_cluster_version(&shared->snapshot, version, sizeof(version));
 	if (status == RUSD_OK)
-		status = maintenance_list_alarms(&shared->snapshot, text);
+		status = maintenance_list_alarms(&shared->snapshot, &text);
 	if (status == RUSD_DAMAGED || status == RUSD_IO)
 	{
 		version[0] = '\0';
-		text->errors[text->count++] = (char *) (uintptr_t) "the store cannot be read";
+		text.errors[text.count++] = (char *) (uintptr_t) "the store cannot be read";
 	}
 	else if (status != RUSD_OK)
 		return status;
-	list_conditions(rpc, EFFECT_WARNING, text);
+	list_conditions(rpc, EFFECT_WARNING, &text);
 	root = &shared->snapshot.root;
 	header_fill_at(rpc, &header, root->revision);
 	response.header = &header;
@@ -578,8 +572,8 @@ maintenance_status(RpcCall *call)
 	response.islearner = control->is_learner != 0;
 	response.dbsizequota = config_quota_told();
 	response.storageversion = version;
-	response.n_errors = text->count;
-	response.errors = text->errors;
+	response.n_errors = text.count;
+	response.errors = text.errors;
 	response.downgradeinfo = &downgrade;
 	return call_answer_message(call, &response.base);
 }

@@ -130,7 +130,7 @@ def test_tracer(program: str) -> None:
     with targets(["tracer"]) as (environment, _), Sink() as sink, Node(program + "_probe", tracing_flags(sink.address), environment) as node:
         check_role(node, "tracer")
         with open("/proc/%d/maps" % node.of_kind("tracer")[0]) as maps:
-            check(not {"/memfd:rusd", "/memfd:rusd-pages"} & set(maps.read().split()), "the tracer maps shared memory")
+            check(not {"/memfd:rusd", "/memfd:rusd-pages", "/memfd:rusd-wal"} & set(maps.read().split()), "the tracer maps shared memory")
 
 
 @pytest.mark.smoke

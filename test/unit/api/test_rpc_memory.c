@@ -194,22 +194,32 @@ count_refusals(Client **calls)
 	return refused;
 }
 
-static void
-responses_to_writes_wait(void **state)
+/* Commits a put that returns the previous value.  The next turn takes its reply. */
+static Client *
+commit_swap(void)
 {
 	static uint8_t value[VALUE_BYTES];
-	static Client *puts[BURST];
 	Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-	Client *small;
+	Client *client;
 
-	(void) state;
 	put.key = data_of(bytes_of("large"));
 	put.value = data_of((Bytes){value, sizeof(value)});
 	put.prev_kv = true;
+	client = call_begin("/etcdserverpb.KV/Put", &put);
+	assert_int_equal(serve(), 1);
+	return client;
+}
+
+static void
+responses_to_writes_wait(void **state)
+{
+	static Client *puts[BURST];
+	Client *small;
+
+	(void) state;
 	for (uint32_t i = 0; i < BURST; i++)
 	{
-		puts[i] = call_begin("/etcdserverpb.KV/Put", &put);
-		assert_int_equal(serve(), 1);
+		puts[i] = commit_swap();
 		turn();
 	}
 	put_now("small", 10);
@@ -217,6 +227,77 @@ responses_to_writes_wait(void **state)
 	assert_true(small->answered);
 	call_end(small);
 	assert_int_equal(count_refusals(puts), 0);
+}
+
+/* The client sends a new write for each response.  More writes wait than there are snapshots. */
+static void
+new_writes_do_not_starve_waiting_ones(void **state)
+{
+	static Client *puts[BURST];
+	const uint32_t concurrent = MEMORY_BYTES / 16 / VALUE_BYTES + SNAPSHOT_PINS;
+
+	(void) state;
+	for (uint32_t i = 0; i < BURST; i++)
+	{
+		if (i >= concurrent)
+		{
+			Client **oldest = &puts[i - concurrent];
+
+			assert_true((*oldest)->answered && (*oldest)->code == 0);
+			call_end(*oldest);
+			*oldest = NULL;
+		}
+		puts[i] = commit_swap();
+		turn();
+	}
+	assert_false(puts[BURST - 1]->answered);
+	assert_true(front_next_due(rpc) > now_ns);
+	for (uint32_t i = BURST; i > BURST - concurrent; i--)
+		call_end(puts[i - 1]);
+}
+
+static void
+a_new_write_does_not_pause_the_queue(void **state)
+{
+	static Client *puts[BURST];
+	uint32_t count = 0;
+
+	(void) state;
+	do
+	{
+		puts[count] = commit_swap();
+		turn();
+	} while (puts[count++]->answered);
+	for (uint32_t i = 1; i < count - 1; i++)
+		call_end(puts[i]);
+	puts[count] = commit_swap();
+	turn();
+	assert_true(puts[count - 1]->answered && puts[count]->answered);
+	call_end(puts[0]);
+	call_end(puts[count - 1]);
+	call_end(puts[count]);
+}
+
+/* A client may make other calls for each message of a stream before it reads the next one. */
+static void
+one_unsent_response_blocks_no_call(void **state)
+{
+	static const NetGate crowded = {.window = NET_WINDOW_MIN, .is_tight = true};
+	Client *unread, *get, *put;
+
+	(void) state;
+	put_now("huge", SMALL_ANSWER - 100);
+	rpc->gate = &crowded;
+	unread = begin_range("huge", "", false);
+	assert_true(unread->answered);
+	get = begin_range("large", "", false);
+	assert_true(get->answered);
+	call_end(get);
+	put = commit_swap();
+	turn();
+	assert_true(put->answered);
+	call_end(put);
+	call_end(unread);
 }
 
 static void
@@ -264,6 +345,10 @@ main(void)
 		cmocka_unit_test_setup_teardown(time_in_a_moving_queue_does_not_count, setup_keys,
 										teardown),
 		cmocka_unit_test_setup_teardown(responses_to_writes_wait, setup_keys, teardown),
+		cmocka_unit_test_setup_teardown(new_writes_do_not_starve_waiting_ones, setup_keys,
+										teardown),
+		cmocka_unit_test_setup_teardown(a_new_write_does_not_pause_the_queue, setup_keys, teardown),
+		cmocka_unit_test_setup_teardown(one_unsent_response_blocks_no_call, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(range_streams_wait, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(unsent_status_responses_are_small, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(waiting_reads_can_be_cancelled, setup_keys, teardown),

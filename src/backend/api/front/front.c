@@ -536,9 +536,24 @@ run_excess(Rpc *rpc, Limiter *limiter)
 
 		call_to_list(call, LIST_NONE);
 		call->has_queued = list == LIST_EXCESS_READS;
-		/* A call that has waited for memory may be a write, or have no deadline. */
+		/* A read that has waited for memory may be a transaction, or have no deadline. */
 		if (limiter_of(call) != NULL)
 			limiter_admit(limiter_of(call), call);
+		run_step(call);
+	}
+}
+
+/* [rpc-30] These writes have taken effect, so no limiter applies and the oldest goes first. */
+static void
+run_written(Rpc *rpc)
+{
+	work_begin_batch(rpc);
+	while (answer_writes_due(rpc) <= rpc->now_ns && may_continue(rpc))
+	{
+		RpcCall *call = rpc->written.first;
+
+		call_to_list(call, LIST_NONE);
+		call->has_queued = true;
 		run_step(call);
 	}
 }
@@ -591,6 +606,7 @@ front_turn(Rpc *rpc, uint64_t now_ns)
 		rpc->missed.count = 0;
 	if (unlikely(rpc->missed.count > 0))
 		page_fetch_missed(rpc->access, &rpc->missed);
+	run_written(rpc);
 	run_list(rpc, LIST_RETRY);
 	run_list(rpc, LIST_READY);
 	work_begin_batch(rpc);
@@ -650,6 +666,7 @@ front_next_due(const Rpc *rpc)
 		due = Min(due, rpc->now_ns + RETRY_NS);
 	for (int i = 0; i < LIMITER_COUNT; i++)
 		due = Min(due, excess_due(rpc, &rpc->limiters[i]));
+	due = Min(due, answer_writes_due(rpc));
 	due = Min(due, identities_due(rpc));
 	if (rpc->leader_watchers > 0)
 		due = Min(due, rpc->leader_check_ns);

@@ -39,8 +39,10 @@ unsent_limit(const Rpc *rpc)
 	/* The window is an equal share, so that the limits of many connections still fit together. */
 	uint64_t share = rpc->gate != NULL ? rpc->gate->window : UINT64_MAX;
 
-	return memory_is_tight(rpc) ? Min(low, share / 4)
-								: Max(low, Min(memory / UNSENT_DIVISOR, share));
+	/* One long response, which the client may read slowly or last, must not block all others. */
+	if (memory_is_tight(rpc))
+		return Max(Min(low, share / 4), SMALL_ANSWER + SHORT_ANSWER);
+	return Max(low, Min(memory / UNSENT_DIVISOR, share));
 }
 
 uint64_t
@@ -88,7 +90,7 @@ answer_await_memory(RpcCall *call)
 		count(rpc->area, COUNTER_MEMORY_WAITS, 1);
 	}
 	/* It was this call's turn, so an allocation has failed.  Other connections signal nothing. */
-	if (is_next_for_memory(call))
+	if (!call->is_written && is_next_for_memory(call))
 	{
 		if (rpc->unsent_bytes == 0 &&
 			rpc->now_ns >= Max(call->waits_ns, rpc->memory_progress_ns) + MEMORY_WAIT_MAX_NS)
@@ -529,6 +531,20 @@ write_answer_keep(RpcCall *call, WriteAnswer *answer)
  * connection's responses.  It leaves part of the limit to short reads.
  */
 static bool
+writes_are_at_limit(const Rpc *rpc)
+{
+	return rpc->unsent_bytes >= unsent_limit(rpc) / 4 * 5;
+}
+
+uint64_t
+answer_writes_due(const Rpc *rpc)
+{
+	if (likely(rpc->written.first == NULL) || writes_are_at_limit(rpc))
+		return UINT64_MAX;
+	return rpc->memory_retry_ns;
+}
+
+static bool
 write_answer_must_wait(const RpcCall *call, const WriteAnswer *answer)
 {
 	Rpc *rpc = call->rpc;
@@ -536,8 +552,12 @@ write_answer_must_wait(const RpcCall *call, const WriteAnswer *answer)
 	if (rpc->unsent_bytes == 0 || (answer->reply.flags & REPLY_PINNED) == 0 || answer->is_long ||
 		call->method == NULL)
 		return false;
-	return rpc->unsent_bytes >= unsent_limit(rpc) / 4 * 5 ||
-		   (memory_is_tight(rpc) && !budget_has_space(rpc->budget, READ_MEMORY));
+	if (writes_are_at_limit(rpc) || (rpc->written.first != NULL && !call->is_written))
+		return true;
+	if (!memory_is_tight(rpc) || budget_has_space(rpc->budget, READ_MEMORY))
+		return false;
+	rpc->memory_retry_ns = rpc->now_ns + RETRY_NS;
+	return true;
 }
 
 static Status
@@ -552,6 +572,7 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 	if (unlikely(write_answer_must_wait(call, answer)))
 	{
 		status = write_answer_keep(call, answer);
+		call->is_written = status == RUSD_OK;
 		return status == RUSD_OK ? answer_await_memory(call) : status;
 	}
 	status = answer->parts == NULL ? answer->measure(call) : RUSD_OK;
@@ -591,5 +612,12 @@ answer_write(RpcCall *call, const Reply *reply, WriteAnswer *answer)
 		snapshot_of_reply(call->rpc->access, reply, &answer->snapshot);
 	call->measuring = &answer->measuring;
 	call->on_gone = write_answer_end;
+	/* Older writes may wait there for a snapshot, and must get the next free one. */
+	if (unlikely(call->rpc->lists[LIST_RETRY].first != NULL) &&
+		write_answer_must_wait(call, answer))
+	{
+		call->step = write_answer_step;
+		return RUSD_AGAIN;
+	}
 	return call_go_on(call, write_answer_step);
 }

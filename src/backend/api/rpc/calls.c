@@ -108,6 +108,8 @@ count_in_list(RpcCall *call, int by)
 		account->writes += (uint32_t) by;
 		call->rpc->writes += (uint32_t) by;
 	}
+	if (unlikely(call->list == LIST_EXCESS_READS) && call->is_written)
+		return &call->rpc->written;
 	if (likely(call->list != LIST_SHARE))
 		return call->list == LIST_CPU ? &account->for_cpu : &call->rpc->lists[call->list];
 	count(call->rpc->area, COUNTER_REPLY_SLOT_WAITS, by > 0);

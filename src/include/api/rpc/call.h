@@ -316,6 +316,7 @@ struct RpcCall
 	struct Limiter *limiter; /* NULL: the call does not count */
 	uint64_t admitted_ns;
 	uint32_t unsent_bytes; /* its part of Rpc.unsent_bytes, apart from range readers */
+	bool is_written;       /* in LIST_EXCESS_READS, its queue is Rpc.written */
 
 	/* ---- what the call reads ---- */
 	bool keeps;     /* the call needs its snapshot for longer than one turn */

@@ -185,6 +185,7 @@ struct Rpc
 	uint64_t unsent_bytes;       /* memory of encoded responses and range readers (answer.c) */
 	uint64_t memory_retry_ns;    /* reads wait until then, because an allocation has failed */
 	uint64_t memory_progress_ns; /* when a call that had queued last got its response */
+	CallQueue written;           /* writes that have taken effect, and wait to respond */
 	WatchHub *watches;           /* NULL until there is a watch */
 	LockWaits *lock_waits;       /* NULL unless a call waits for a lock */
 	Hasher *hasher;              /* NULL until there is a password to hash */
@@ -596,6 +597,8 @@ extern bool answer_has_memory(const RpcCall *call, uint64_t bytes);
 extern Status answer_await_memory(RpcCall *call);
 /* Returns when the next waiting read may run.  UINT64_MAX: after answer_release_memory(). */
 extern uint64_t answer_memory_due(const Rpc *rpc);
+/* The same for the first call in rpc->written. */
+extern uint64_t answer_writes_due(const Rpc *rpc);
 /* Counts call->answer as unsent until the client has gone. */
 extern void answer_count_unsent(RpcCall *call);
 extern void answer_release_memory(Rpc *rpc, uint64_t bytes);

@@ -278,6 +278,29 @@ a_new_write_does_not_pause_the_queue(void **state)
 	call_end(puts[count]);
 }
 
+/* The applier would have the backend killed for them [applier-7]. */
+static void
+a_stalled_client_keeps_no_result_pins(void **state)
+{
+	static Client *puts[MEMORY_BYTES / 16 / VALUE_BYTES + SNAPSHOT_PINS];
+
+	(void) state;
+	for (uint32_t i = 0; i < lengthof(puts); i++)
+	{
+		puts[i] = commit_swap();
+		turn();
+	}
+	assert_true((atomic_load(&rpc->area->result_pin) & 0xffff) != 0);
+	later(2 * SECOND);
+	assert_int_equal(atomic_load(&rpc->area->result_pin) & 0xffff, 0);
+	later(2 * rpc->request_limit_ns);
+	for (uint32_t i = 0; i < lengthof(puts); i++)
+	{
+		assert_true(!puts[i]->answered || puts[i]->code == 0);
+		call_end(puts[i]);
+	}
+}
+
 /* A client may make other calls for each message of a stream before it reads the next one. */
 static void
 one_unsent_response_blocks_no_call(void **state)
@@ -348,6 +371,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(new_writes_do_not_starve_waiting_ones, setup_keys,
 										teardown),
 		cmocka_unit_test_setup_teardown(a_new_write_does_not_pause_the_queue, setup_keys, teardown),
+		cmocka_unit_test_setup_teardown(a_stalled_client_keeps_no_result_pins, setup_keys,
+										teardown),
 		cmocka_unit_test_setup_teardown(one_unsent_response_blocks_no_call, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(range_streams_wait, setup_keys, teardown),
 		cmocka_unit_test_setup_teardown(unsent_status_responses_are_small, setup_keys, teardown),

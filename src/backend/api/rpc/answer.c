@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "api/rpc/rpc.h"
+#include "base/ipc/area.h"
 #include "base/ipc/ring.h"
 
 /* ==== waiting for memory ==== */
@@ -23,6 +24,7 @@
 #define SHORT_ANSWER 4096
 /* If long-lived calls hold the memory, a read fails once its queue has stalled for this long. */
 #define MEMORY_WAIT_MAX_NS UINT64_C(10000000000)
+#define PIN_WAIT_MAX_NS UINT64_C(1000000000)
 
 static bool
 memory_is_tight(const Rpc *rpc)
@@ -560,6 +562,24 @@ write_answer_must_wait(const RpcCall *call, const WriteAnswer *answer)
 	return true;
 }
 
+/*
+ * For a write that finds no free snapshot.  The result pin keeps its oldest root until no reply is
+ * pinned, and after 3 s the applier may have the backend killed for that [applier-7].  So well before
+ * then, such writes exceed the limit if there is memory.
+ */
+static bool
+result_pin_is_due(Rpc *rpc)
+{
+	uint64_t root = atomic_load_explicit(&rpc->area->result_pin, memory_order_relaxed) >> 16;
+
+	if (root != rpc->pinned_root)
+	{
+		rpc->pinned_root = root;
+		rpc->pinned_ns = rpc->now_ns;
+	}
+	return rpc->now_ns - rpc->pinned_ns >= PIN_WAIT_MAX_NS && !memory_is_tight(rpc);
+}
+
 static Status
 write_answer_slice(RpcCall *call, WriteAnswer *answer)
 {
@@ -573,7 +593,8 @@ write_answer_slice(RpcCall *call, WriteAnswer *answer)
 	{
 		status = write_answer_keep(call, answer);
 		call->is_written = status == RUSD_OK;
-		return status == RUSD_OK ? answer_await_memory(call) : status;
+		if (status != RUSD_AGAIN || !result_pin_is_due(call->rpc))
+			return status == RUSD_OK ? answer_await_memory(call) : status;
 	}
 	status = answer->parts == NULL ? answer->measure(call) : RUSD_OK;
 	if (status == RUSD_AGAIN)

@@ -186,6 +186,8 @@ struct Rpc
 	uint64_t memory_retry_ns;    /* reads wait until then, because an allocation has failed */
 	uint64_t memory_progress_ns; /* when a call that had queued last got its response */
 	CallQueue written;           /* writes that have taken effect, and wait to respond */
+	uint64_t pinned_root;        /* of the result pin, when a write last found no snapshot */
+	uint64_t pinned_ns;          /* when a write first found none with that root pinned */
 	WatchHub *watches;           /* NULL until there is a watch */
 	LockWaits *lock_waits;       /* NULL unless a call waits for a lock */
 	Hasher *hasher;              /* NULL until there is a password to hash */

@@ -229,6 +229,42 @@ test_stream_and_what_goes_on_meanwhile(void **state)
 	assert_int_equal(handled(METHOD_RANGE_STREAM, 11), 1);
 }
 
+/* Compacts the stream's revision after its first message.  Returns how the stream ends. */
+static Status
+stream_across_compaction(const char *key, const char *range_end, int64_t limit)
+{
+	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	EntryCompact compact = {0};
+	Client *stream;
+	Status status;
+
+	request.key = data_of(bytes_of(key));
+	request.range_end = data_of(bytes_of(range_end));
+	request.limit = limit;
+	stream = call_begin("/etcdserverpb.KV/RangeStream", &request);
+	status = stream_message(stream);
+	assert_false(stream->last);
+	put_many(1, "y");
+	compact.revision = store_root(fixture->store)->revision;
+	fixture_entry(fixture, ENTRY_COMPACT, &compact, sizeof(compact));
+	store_publish(fixture->store);
+	while (status == RUSD_OK && !stream->last)
+		status = stream_message(stream);
+	call_end(stream);
+	return status;
+}
+
+static void
+test_compaction_spares_what_etcd_has_read(void **state)
+{
+	(void) state;
+	put_many(300, "");
+	assert_int_equal(stream_across_compaction("k0287", "k0297", 0), RUSD_OK);
+	assert_int_equal(stream_across_compaction("k0287", "l", 10), RUSD_OK);
+	assert_int_equal(stream_across_compaction("k0287", "l", 11), RUSD_COMPACTED);
+	assert_int_equal(stream_across_compaction("k0287", "k0298", 0), RUSD_COMPACTED);
+}
+
 /* A client that goes, one that is late, and a snapshot that is ended to make room. */
 static void
 test_stream_is_given_up(void **state)
@@ -301,6 +337,7 @@ main(void)
 		TEST(test_stream_takes_constant_memory),
 		TEST(test_stream_without_a_leader),
 		TEST(test_stream_and_what_goes_on_meanwhile),
+		TEST(test_compaction_spares_what_etcd_has_read),
 		TEST(test_stream_is_given_up),
 		TEST(test_stream_refusals),
 	};

@@ -260,6 +260,8 @@ kv_range(RpcCall *call)
 #define STREAM_TAIL_MAX (HEADER_MAX + RANGE_TAIL_MAX)
 /* If the buffer has room for fewer bytes than this, the stream does not try to write a key. */
 #define ROOM_MIN 256
+/* etcd reads this many keys before its first message, so a compaction cannot end a shorter stream. */
+#define FIRST_CHUNK_KEYS 10
 
 typedef struct RangeStream
 {
@@ -269,6 +271,7 @@ typedef struct RangeStream
 	int64_t revision; /* the whole stream is read at this revision (KV-56) */
 	uint64_t checked; /* change count of the root that was last checked for a compaction (KV-57) */
 	uint64_t left;    /* bytes of the keys that were not sent yet */
+	bool is_short;    /* at most FIRST_CHUNK_KEYS */
 	/* if a key is sent as a message of its own, how many of the key's bytes were not sent yet */
 	uint64_t of_key;
 	/*
@@ -299,7 +302,7 @@ range_stream_may_go_on(RangeStream *stream)
 		return stream->call->ending;
 	if (answer_is_ended(stream->call))
 		return RUSD_SNAPSHOT_ENDED;
-	if (change == stream->checked)
+	if (change == stream->checked || stream->is_short || stream->left == 0)
 		return RUSD_OK;
 	stream->checked = change;
 	shm_root_read(rpc->shm, &root);
@@ -450,6 +453,7 @@ answer_stream(RpcCall *call)
 
 	stream->tail_length = (size_t) (range_put_tail(at, found->more, found->count) - stream->tail);
 	stream->left = found->bytes;
+	stream->is_short = (found->more ? request->limit : found->count) <= FIRST_CHUNK_KEYS;
 	length = stream->left + stream->tail_length;
 	if (length > SMALL_ANSWER)
 		status = snapshot_keep(call, stream->range.measuring.shared);

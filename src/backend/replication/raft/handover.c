@@ -195,15 +195,32 @@ others_can_elect(const Raft *raft, uint64_t fit)
 	return is_connected && votes >= raft_majority(raft);
 }
 
+/* Has a follower flushed an entry that still waits here, and never stalled meanwhile? */
+static bool
+some_disk_kept_working(const Raft *raft)
+{
+	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
+	{
+		const RaftProgress *progress = &raft->progress[i];
+
+		if (progress->shared_stall_ticks == 0 && progress->match > raft_last_durable(raft) &&
+			progress->health.flush_ticks <= raft->stall_ticks / RAFT_FLUSH_SPREAD)
+			return true;
+	}
+	return false;
+}
+
 /* After a pause of all disks, the first to resume are not better: only the wait since then counts. */
 static void
 note_shared_stalls(Raft *raft, bool is_stalled)
 {
+	bool may_be_shared = is_stalled && !some_disk_kept_working(raft);
+
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
 		RaftProgress *progress = &raft->progress[i];
 
-		if (!is_stalled)
+		if (!may_be_shared)
 			progress->shared_stall_ticks = 0;
 		else if (progress->health.flush_ticks > raft->stall_ticks / 2)
 			progress->shared_stall_ticks = raft->stall_ticks;

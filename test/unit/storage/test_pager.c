@@ -184,11 +184,13 @@ writes_wait_for_their_leaves_together(void **state)
 	Cold *cold = *state;
 	Node *node = cold->node;
 
+	/* Too small for reading neighbours, but large enough to forget none of these leaves. */
+	node->shm->layout.cached_count = cold->snapshot.root.pages_end * 2 / 3;
 	for (uint64_t key = 1; key < KEYS; key += 2 * 17)
 		assert_int_equal(key % 3 == 0 ? delete_key(node, key) : put(node, key, 0, 10), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
-	/* Most waits are for the other trees, and for what this small cache has forgotten meanwhile. */
-	assert_in_range(node->waits, 1, 20);
+	/* Most waits are for inner pages and the other trees. */
+	assert_in_range(node->waits, 1, 10);
 }
 
 /* Corruption is reported even if no reader has needed the page yet. */

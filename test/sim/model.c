@@ -36,6 +36,7 @@ model_reset(Model *model, uint32_t voters)
 	model->acknowledged = 1;
 	model->configuration_index = 0;
 	model->first_size = model->declared_size = 0;
+	model->is_forming = false;
 	memset(model->leases, 0, sizeof(model->leases));
 	reset_members(model, voters);
 }
@@ -291,6 +292,7 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 		model->members[number] = MODEL_VOTER;
 		if (change.action == MEMBER_DECLARE_FIRST)
 			model->first_size = count_declared(&change, body);
+		model->is_forming |= change.action == MEMBER_DECLARE_FIRST;
 		if (change.action == MEMBER_DECLARE_FIRST || change.action == MEMBER_DECLARE)
 			model->declared_size = count_declared(&change, body);
 		return;
@@ -304,6 +306,7 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	model->members[number] = becomes;
 	if (change.action == MEMBER_DECLARE)
 		model->declared_size = count_declared(&change, body);
+	model->is_forming &= change.action != MEMBER_DECLARE;
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);

@@ -36,7 +36,6 @@ model_reset(Model *model, uint32_t voters)
 	model->acknowledged = 1;
 	model->configuration_index = 0;
 	model->first_size = model->declared_size = 0;
-	model->is_forming = false;
 	memset(model->leases, 0, sizeof(model->leases));
 	reset_members(model, voters);
 }
@@ -292,7 +291,6 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 		model->members[number] = MODEL_VOTER;
 		if (change.action == MEMBER_DECLARE_FIRST)
 			model->first_size = count_declared(&change, body);
-		model->is_forming |= change.action == MEMBER_DECLARE_FIRST;
 		if (change.action == MEMBER_DECLARE_FIRST || change.action == MEMBER_DECLARE)
 			model->declared_size = count_declared(&change, body);
 		return;
@@ -306,7 +304,6 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	model->members[number] = becomes;
 	if (change.action == MEMBER_DECLARE)
 		model->declared_size = count_declared(&change, body);
-	model->is_forming &= change.action != MEMBER_DECLARE;
 	if (becomes == MODEL_REMOVED)
 		model->full[number].state = FULL_NOT;
 	tell(history, SIM_CONFIGURED, SIM_FIRST_ID + number, becomes);
@@ -454,6 +451,9 @@ model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *p
 			 (uint64_t) model->revision);
 	else if (entry->kind == ENTRY_MEMBER)
 		change_members(history, entry, index, body);
+	else if (entry->kind == ENTRY_HISTORY &&
+			 ((const EntryHistory *) (const void *) body)->action == HISTORY_FORK)
+		model->first_size = 0;
 	else if (entry->kind == ENTRY_LEASE_GRANT)
 		grant_lease(history, index, (const EntryLeaseGrant *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_REVOKE)

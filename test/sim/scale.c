@@ -301,9 +301,6 @@ redeclare_if_lost(World *world)
 	all->resizes++;
 	all->wanted = all->size;
 	sim_tell(world, NULL, SIM_LIST_LOST, all->wanted, 0);
-	/* Such a survivor serves no client, not even the operator, until its list is complete. */
-	if (world->history->model.is_forming && world->history->model.declared_size > all->size)
-		scale_resize(world, world->history->model.declared_size);
 }
 
 /* Forces a new cluster on the member that knows most.  Without one, all begin anew. */

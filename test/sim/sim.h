@@ -254,7 +254,6 @@ typedef struct Model
 	uint64_t configuration_index;
 	uint32_t first_size;              /* the declared size of a new cluster, until it is reached */
 	uint32_t declared_size;           /* of the list in force */
-	bool is_forming;                  /* that list is still the first one, and was never complete */
 	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
 	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */

@@ -682,6 +682,43 @@ test_crowd_gives_way(void **state)
 	call_end(client);
 }
 
+/* Each of these watches has one event, and then falls far behind. */
+static void
+test_lagging_crowd_shares_a_search(void **state)
+{
+	const int watches = 300, changes = 2500;
+	Client *client = open_stream((Bytes){NULL, 0});
+	uint64_t work;
+	char key[16];
+
+	(void) state;
+	for (int i = 0; i <= watches; i++)
+	{
+		snprintf(key, sizeof(key), "a%d", i);
+		create_watch(client, key, "", 0);
+	}
+	for (int i = 0; i < watches + changes; i++)
+	{
+		snprintf(key, sizeof(key), "%c%d", i < watches ? 'a' : 'b', i);
+		(void) fixture_put(fixture, key, "1");
+		if (i % 100 == 99)
+		{
+			publish();
+			turn();
+		}
+	}
+	work = rpc->access->work;
+	for (int i = 0; i < watches; i++)
+		done(receive(client));
+	for (int turns = 0; turns < 2 || front_next_due(rpc) <= now_ns; turns++)
+	{
+		pass();
+		expect_nothing(client);
+	}
+	assert_in_range(rpc->access->work - work, 1, (uint64_t) (watches * changes / 5));
+	call_end(client);
+}
+
 /* [rpc-13] Until the applier has taken the range, it would not report a change in it. */
 static void
 test_created_when_the_applier_looks(void **state)
@@ -1659,6 +1696,7 @@ main(void)
 		TEST(test_cancel_at_once),
 		TEST(test_same_range_again),
 		TEST(test_crowd_gives_way),
+		TEST(test_lagging_crowd_shares_a_search),
 		TEST(test_resumed_without_memory),
 		TEST(test_events_wait_for_cpu_time),
 		TEST(test_long_history),

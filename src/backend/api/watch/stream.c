@@ -24,7 +24,7 @@
 #define CHANGES_A_MESSAGE 2000
 /* A revision with more changes is read in slices, even if few of them are events. */
 #define CHANGES_A_REVISION 4000
-/* A resumed watch that finds no event in this many changes waits for the shared search or a plan. */
+/* A lagging watch that finds no event in this many changes waits for the shared search or a plan. */
 #define CHANGES_WITHOUT_EVENT 128
 /* With its headers, such a batch fits one HTTP/2 frame and the output of a pooled connection. */
 #define CATCH_UP_BATCH_BYTES 16100
@@ -85,10 +85,20 @@ end_revision(BatchRead *read, int64_t next)
 	read->batch->events = read->events;
 }
 
+/* In a crowd, every watch would scan the same changes.  One that falls behind gets no notification. */
+static bool
+prefers_shared_search(const Watch *watch)
+{
+	const WatchHub *hub = watch->stream->hub;
+
+	return watch->is_catching_up ||
+		   (hub->rpc->now_ns < hub->crowded_until_ns && !watch->is_to_be_notified);
+}
+
 static bool
 is_batch_complete(const BatchRead *read)
 {
-	if (read->events == 0 && read->watch->is_catching_up)
+	if (read->events == 0 && prefers_shared_search(read->watch))
 		return read->changes >= CHANGES_WITHOUT_EVENT;
 	return read->changes >= CHANGES_A_MESSAGE || read->revisions == REVISIONS_A_MESSAGE;
 }

@@ -132,9 +132,16 @@ def site(options, top):
         yield lambda count, *flags: stack.enter_context(Site(options, top, count, flags))
 
 
+def has_stored_backup(member):
+    return member.metrics()["rusd_archive_revision"] > 0 and not any(pathlib.Path(member.stored, "archive").glob("*.db*"))
+
+
 def started(site, *flags, count=1):
     pods = site(count, *flags)
     pods.begin(count)
+    # Several members may store the first backup, and the local backend of rclone 1.60 overwrites it in place.
+    for m in pods.all if count > 1 else ():
+        wait_until(lambda: has_stored_backup(m), "%s has no backup left to store" % m.name, every=0.1)  # noqa: B023
     pods.backed_up(1)
     return pods
 

@@ -360,6 +360,49 @@ logcheck_begin(World *world, Member *member, const InitialEntry *entries, uint32
 					entries[i].payload.data);
 }
 
+static void
+remember_replaced_log(World *world, Member *member)
+{
+	MemberLog *log = &member->log;
+	uint32_t count = Min(log->count, CHUNK_BYTES / (uint32_t) sizeof(LogRecord));
+
+	log->replaced = (ReplacedLog){.begin = log->begin, .history = member->history};
+	/* A longer log is forgotten, so that its return is reported as a violation. */
+	if (count < log->count)
+		log->replaced.history = NULL;
+	else if (count > 0)
+	{
+		log->replaced.records = (const void *) keep_payload(
+			&world->payloads, (const uint8_t *) log->records, count * (uint32_t) sizeof(LogRecord));
+		log->replaced.count = count;
+	}
+}
+
+/*
+ * Until the WAL continues behind a snapshot, only the control record names it.  If that record is
+ * lost, the earlier Raft log returns.  This is safe: the snapshot's entries were committed without
+ * this member.
+ */
+static bool
+restore_replaced_log(Member *member)
+{
+	MemberLog *log = &member->log;
+	const ReplacedLog *replaced = &log->replaced;
+
+	if (!member->volume.is_corrupt || replaced->history == NULL || log->count > 0 ||
+		member->shm->recovered->log_begin.index >= log->begin.index)
+		return false;
+	log->capacity = Max(log->capacity, replaced->count + 1);
+	log->records = realloc(log->records, log->capacity * sizeof(LogRecord));
+	Check(log->records != NULL);
+	for (log->count = 0; log->count < replaced->count; log->count++)
+		log->records[log->count] = replaced->records[log->count];
+	log->begin = replaced->begin;
+	member->history = replaced->history;
+	log->replaced = (ReplacedLog){0};
+	return true;
+}
+
 /* Everything before it is void; what follows it lies behind it. */
 void
 logcheck_installed(World *world, Member *member, const LogBegin *begin, uint64_t applied)
@@ -370,6 +413,7 @@ logcheck_installed(World *world, Member *member, const LogBegin *begin, uint64_t
 	if (begin->position == log->begin.position && begin->index == log->begin.index)
 		return;
 	sim_tell(world, member, SIM_SNAPSHOT_INSTALLED, begin->index, begin->position);
+	remember_replaced_log(world, member);
 	history_install(member, begin);
 	if (begin->index <= applied || begin->position < log->begin.position)
 		sim_violation(world, member, "states go forward",
@@ -462,6 +506,13 @@ finish_forced(World *world, Member *member)
 		last->identified_at = history->check.count;
 }
 
+/* Recovery may have put a mark of one sector behind what it kept. */
+static bool
+cut_log_to_recovered(MemberLog *log, const NodeRecovered *found)
+{
+	return cut_log(log, found->log_end, found) || cut_log(log, found->log_end - WAL_SECTOR, found);
+}
+
 /* Compares the end of the recovered WAL with what was flushed. */
 static void
 check_recovered_end(World *world, Member *member)
@@ -470,14 +521,14 @@ check_recovered_end(World *world, Member *member)
 	MemberLog *log = &member->log;
 	uint32_t count = log->count;
 	uint64_t end = found->log_end;
+	bool is_found = cut_log_to_recovered(log, found);
 
-	/* It may have put a mark of one sector behind what it kept. */
-	if (!cut_log(log, end, found) && !cut_log(log, end - WAL_SECTOR, found))
+	if (log->count < count)
+		end = Min(end, log->records[log->count].position);
+	if (!is_found && !(restore_replaced_log(member) && cut_log_to_recovered(log, found)))
 		sim_violation(world, member, "recovery finds what was written",
 					  "the last entry is %" PRIu64 ", recovery says %" PRIu64, log->last_index,
 					  found->last_index);
-	if (log->count < count)
-		end = Min(end, log->records[log->count].position);
 	if (found->hard_state.term < log->said_term ||
 		(found->hard_state.term == log->said_vote_term && found->hard_state.vote != log->said_vote))
 		end -= member->volume.has_corrupt_wal ? WAL_SECTOR : 0;

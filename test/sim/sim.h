@@ -123,6 +123,15 @@ typedef struct LogRecord
 	const uint8_t *payload; /* in the world's store of payloads */
 } LogRecord;
 
+/* A Raft log as it was before a snapshot replaced it. */
+typedef struct ReplacedLog
+{
+	const LogRecord *records; /* in the world's store of payloads */
+	uint32_t count;
+	LogBegin begin;
+	History *history; /* NULL if there is no such log */
+} ReplacedLog;
+
 /* All that one member ever appended and still may have, in the order of its log. */
 typedef struct MemberLog
 {
@@ -140,6 +149,7 @@ typedef struct MemberLog
 	LogBegin begin;              /* of an installed snapshot or a new WAL */
 	uint64_t changes[4]; /* indexes of changes of the configuration that are not committed */
 	uint32_t change_count;
+	ReplacedLog replaced;
 	/* Recovery must notice any loss before `unambiguous`.  `aging` is its next value. */
 	uint64_t unambiguous;
 	uint64_t aging;

@@ -329,6 +329,37 @@ a_leader_goes_back_to_the_members(void **state)
 	assert_int_not_equal(world.raft.witness.asked_term, 5);
 }
 
+/* Asking the witness before the slow vote arrives would require yet another term. */
+static void
+test_return_waits_for_slow_member(void **state)
+{
+	World world = {0};
+
+	(void) state;
+	lose_other(&world);
+	hear_vote(&world);
+	write_entry(&world, 12, 7000);
+	step(&world, FLUSHED(7000));
+	step(&world, (RaftEvent){.kind = RAFT_TURN});
+	(void) ticks_until_it_returns(&world, 11);
+	receive(&world, (RaftMessage){.kind = MESSAGE_HEARTBEAT_ANSWER,
+								  .from = A,
+								  .term = 4,
+								  .round = world.raft.round,
+								  .index = 11,
+								  .health.flush_ticks = ELECTION});
+	acknowledge(&world, A, 12);
+	step(&world, HARD_STATE_APPENDED(12, 8000));
+	step(&world, FLUSHED(8000));
+	for (int i = 0; i < 3 * ELECTION; i++)
+	{
+		step(&world, TICK);
+		assert_null(said(&world, MESSAGE_VOTE, WITNESS));
+	}
+	receive(&world, (RaftMessage){.kind = MESSAGE_VOTE_ANSWER, .from = A, .term = 5});
+	assert_int_equal(world.raft.role, ROLE_LEADER);
+}
+
 /* Even without an answer: the record may name this term. */
 static void
 who_has_asked_wants_a_new_term(void **state)
@@ -889,6 +920,7 @@ main(void)
 		cmocka_unit_test(a_late_member_can_still_take_over),
 		cmocka_unit_test(the_witness_hears_little_while_the_members_are_together),
 		cmocka_unit_test(a_leader_goes_back_to_the_members),
+		cmocka_unit_test(test_return_waits_for_slow_member),
 		cmocka_unit_test(who_has_asked_wants_a_new_term),
 		cmocka_unit_test(a_return_that_takes_too_long_is_given_up),
 		cmocka_unit_test(a_line_that_comes_and_goes_costs_few_elections),

@@ -214,6 +214,8 @@ raft_return_to_members(Raft *raft, RaftUpdate *update)
 	if (raft->role != ROLE_LEADER || !raft->witness.is_returning ||
 		!data_majority_satisfies(raft, has_whole_log))
 		return;
+	/* The slowest member has only now caught up, and the election must wait for its vote. */
+	note_usual_latency(raft);
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
 	raft_campaign(raft, false, false, update);
 }

@@ -303,13 +303,15 @@ raft_resignation_tick(Raft *raft)
 
 /*
  * A transfer cannot work, because no successor can get the whole log.  The leader's longer log would
- * win the next election too, so it abstains.
+ * win the next election too, so it abstains.  That must outlast the slowest candidate's election,
+ * because that member's log may be longer than the successor's.
  */
 void
 raft_resign(Raft *raft, RaftUpdate *update)
 {
 	uint32_t abstention = RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 	const RaftProgress *successor = NULL;
+	uint32_t slowest = 0;
 
 	Check(raft->role == ROLE_LEADER);
 	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft))
@@ -318,14 +320,17 @@ raft_resign(Raft *raft, RaftUpdate *update)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (could_lead(raft, progress) && (progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
+		if (!could_lead(raft, progress))
+			continue;
+		slowest = Max(slowest, progress->health.flush_ticks);
+		if ((progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
 			(successor == NULL || is_better_target(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))
 		return;
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
-	raft->abstain_ticks = abstention + 2 * raft_vote_ticks(raft, successor->health.flush_ticks);
+	raft->abstain_ticks = abstention + 2 * raft_vote_ticks(raft, slowest);
 	raft->resignations = Min(raft->resignations + 1, BACKOFF_STEPS_MAX);
 	raft_message(raft, update, MESSAGE_TIMEOUT_NOW, successor->id);
 }

@@ -56,13 +56,17 @@ time_with_commits(World *world, const Member *leader)
 	return world->now - liveness->committed_at < PAUSE_NS ? elapsed : 0;
 }
 
-/* A member with a working disk soon knows that the other one has won the witness's vote. */
+/*
+ * A member with a working disk soon knows that the other one has won the witness's vote.  After a
+ * slow flush it delays asking the witness, by up to 16 election timeouts.
+ */
 static uint64_t
 silence_max(const Member *member, const Member *leader)
 {
 	const World *world = member->world;
 	bool has_lost = leader->control.holds_witness && leader->control.voters_count == 3 &&
-					member->control.leader_id == 0 && member->paused_until < world->now &&
+					member->control.leader_id == 0 &&
+					member->paused_until + SILENCE_MAX_NS < world->now &&
 					world->liveness.sync_ns <= 200 * SIM_MS &&
 					world->links[leader->number][member->number].blocked > 0;
 

@@ -95,6 +95,11 @@ def test_lone_member_and_other_store_lost(simulate):
 
 
 @pytest.mark.slow
+def test_corrupt_wal_soon_after_forcing(simulate):
+    simulate([10503206], "--disasters")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run"),
                                   pytest.param(10203749, id="forgotten-snapshot")])
 def test_repair_regressions(simulate, seed):

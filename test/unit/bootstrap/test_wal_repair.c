@@ -13,6 +13,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/root.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/lineagefile.h"
 #include "bootstrap/startup/startup.h"
 #include "bootstrap/startup/walrepair.h"
 #include "storage/pagecache/checkpoint.h"
@@ -334,6 +335,25 @@ only_voter_keeps_its_wal(void **state)
 }
 
 static void
+test_wal_is_kept_until_a_checkpoint_follows_forcing(void **state)
+{
+	Fixture *f = *state;
+	FileOps *fs = &f->disk->ops;
+	ControlRecord control;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	assert_true(lineage_file_save(fs, lineage_forced((Lineage){0}, 5, (LogPosition){TERM - 2, 9})));
+	expect_no_repair(f, "a new cluster was forced");
+	assert_int_equal(control_read(fs, &control), RUSD_OK);
+	control.root.applied_index = 10;
+	control.root.applied_term = term_tagged(TERM - 1, 5);
+	assert_int_equal(control_write(fs, &control), RUSD_OK);
+	corrupt_entry(f, ENTRIES);
+	assert_int_equal(restart(f, f->disk, NOW, 0), RUSD_OK);
+	assert_true(wal_has_set_aside(fs));
+}
+
+static void
 lower_level_keeps_its_wal(void **state)
 {
 	run_member(*state, LEVEL_REPAIR - 1, &three);
@@ -537,6 +557,7 @@ main(void)
 		WAL_TEST(outdated_control_never_revives_void_entries),
 		WAL_TEST(crash_at_every_step_loses_nothing),
 		WAL_TEST(only_voter_keeps_its_wal),
+		WAL_TEST(test_wal_is_kept_until_a_checkpoint_follows_forcing),
 		WAL_TEST(lower_level_keeps_its_wal),
 		WAL_TEST(lost_vote_stops_the_member),
 		WAL_TEST(latest_vote_survives_one_bad_copy),

@@ -12,6 +12,7 @@
 #include "rusd.h"
 
 #include "base/ipc/condition.h"
+#include "base/ipc/repairs.h"
 #include "sim.h"
 
 /* Members of different histories get this long to meet before the operator steps in. */
@@ -110,6 +111,14 @@ retire_unfit(World *world)
 	}
 }
 
+/* Until the first election its peers look empty, and only its store tells if they have run before. */
+static bool
+admits_no_peer(const Member *member)
+{
+	return member->state == MEMBER_UP && shm_data_is_corrupt(member->shm) &&
+		   member->control.last_term <= BOOTSTRAP_TERM;
+}
+
 /* Could vote floors, or the members that are gone, be the reason for a lack of progress? */
 static bool
 may_lack_quorum(World *world)
@@ -128,6 +137,7 @@ may_lack_quorum(World *world)
 		/* It served alone and lost its data.  A peer without a store cannot make it exit. */
 		has_lost |= member->volume.is_behind && share_stands_for(member);
 		informed += model->members[i] == MODEL_VOTER && is_running(member) &&
+					!admits_no_peer(member) &&
 					member->control.configuration_index == model->configuration_index;
 	}
 	if (repair_floors_may_block(world))

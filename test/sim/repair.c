@@ -134,6 +134,14 @@ repair_check_start(Member *member)
 		sim_tell(member->world, member, SIM_WITHOUT_STORE, 0, 0);
 }
 
+static bool
+follows_other_history(const Member *member)
+{
+	uint64_t leader = member->control.leader_id;
+
+	return leader != 0 && member->world->members[leader - SIM_FIRST_ID].history != member->history;
+}
+
 void
 repair_look_at_floor(Member *member)
 {
@@ -146,6 +154,9 @@ repair_look_at_floor(Member *member)
 		log->promised = (VoteFloor){0};
 	if (floor.term == member->vote_floor.term && floor.index == member->vote_floor.index)
 		return;
+	/* A documented limit: a leader whose history has no ID yet may be taken for one's own. */
+	if (follows_other_history(member))
+		log->promised = (VoteFloor){0};
 	sim_tell(member->world, member,
 			 floor.term == 0                                  ? SIM_FLOOR_ENDED
 			 : vote_floor_is_below(floor, member->vote_floor) ? SIM_FLOOR_LOWERED

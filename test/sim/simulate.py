@@ -95,8 +95,10 @@ def test_lone_member_and_other_store_lost(simulate):
 
 
 @pytest.mark.slow
-def test_corrupt_wal_soon_after_forcing(simulate):
-    simulate([10503206], "--disasters")
+@pytest.mark.parametrize("seed", [pytest.param(10503206, id="corrupt-wal-after-forcing"), pytest.param(10602230, id="corrupt-before-first-election"),
+                                  pytest.param(10602897, id="floor-ended-by-restored-leader")])
+def test_disaster_regressions(simulate, seed):
+    simulate([seed], "--disasters")
 
 
 @pytest.mark.slow

@@ -110,7 +110,8 @@ def test_repair_regressions(simulate, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [pytest.param(7005600, id="rival-candidates"), pytest.param(7011508, id="rival-after-witness"),
-                                  pytest.param(10300696, id="return-to-slow-member"), pytest.param(10411633, id="slow-rival-of-successor")])
+                                  pytest.param(10300696, id="return-to-slow-member"), pytest.param(10411633, id="slow-rival-of-successor"),
+                                  pytest.param(10613539, id="two-black-holes")])
 def test_liveness_regressions(simulate, seed):
     simulate([seed], "--liveness")
 

@@ -301,6 +301,15 @@ raft_resignation_tick(Raft *raft)
 		raft->resignations = 0;
 }
 
+/* Voters with faster disks than the candidate's would turn to another one before it can win. */
+static bool
+is_better_successor(const RaftProgress *progress, const RaftProgress *than)
+{
+	return is_better_target(progress, than) ||
+		   (!is_better_target(than, progress) &&
+			progress->health.flush_ticks < than->health.flush_ticks);
+}
+
 /*
  * A transfer cannot work, because no successor can get the whole log.  The leader's longer log would
  * win the next election too, so it abstains.  That must outlast the slowest candidate's election,
@@ -324,7 +333,7 @@ raft_resign(Raft *raft, RaftUpdate *update)
 			continue;
 		slowest = Max(slowest, progress->health.flush_ticks);
 		if ((progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
-			(successor == NULL || is_better_target(progress, successor)))
+			(successor == NULL || is_better_successor(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))

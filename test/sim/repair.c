@@ -262,6 +262,10 @@ repair_has_source(const Member *member)
 				(source->volume.is_behind ? member->log.committed_index : member->seen_applied) &&
 			world->now > world->heal_at + CATCH_UP_NS)
 			continue;
+		/* Without its control record, a leader sends no entry that a snapshot may have voided. */
+		if (member->control.role == ROLE_LEADER && shm_store_is_missing(member->shm) &&
+			source->log.last_index < member->shm->recovered->log_begin.index)
+			continue;
 		/* A member that needs a snapshot cannot get it from a corrupt leader. */
 		conditions_read(source->shm, member_clock(source), &conditions);
 		if (!conditions.is_raised[CONDITION_AWAITING_SNAPSHOT] ||

@@ -103,7 +103,7 @@ def test_disaster_regressions(simulate, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run"),
-                                  pytest.param(10203749, id="forgotten-snapshot")])
+                                  pytest.param(10203749, id="forgotten-snapshot"), pytest.param(10604494, id="source-too-old")])
 def test_repair_regressions(simulate, seed):
     simulate([seed], "--repairs")
 

@@ -353,6 +353,19 @@ test_wal_is_kept_until_a_checkpoint_follows_forcing(void **state)
 	assert_true(wal_has_set_aside(fs));
 }
 
+/* Recovery then starts from a segment header, which may precede the forcing too. */
+static void
+test_forced_wal_is_kept_without_a_control_record(void **state)
+{
+	Fixture *f = *state;
+	FileOps *fs = &f->disk->ops;
+
+	run_member(f, LEVEL_REPAIR, &three);
+	assert_true(lineage_file_save(fs, lineage_forced((Lineage){0}, 5, (LogPosition){TERM - 2, 9})));
+	assert_int_equal(fs->rename(fs, "control", "lost"), 0);
+	expect_no_repair(f, "a new cluster was forced");
+}
+
 static void
 lower_level_keeps_its_wal(void **state)
 {
@@ -558,6 +571,7 @@ main(void)
 		WAL_TEST(crash_at_every_step_loses_nothing),
 		WAL_TEST(only_voter_keeps_its_wal),
 		WAL_TEST(test_wal_is_kept_until_a_checkpoint_follows_forcing),
+		WAL_TEST(test_forced_wal_is_kept_without_a_control_record),
 		WAL_TEST(lower_level_keeps_its_wal),
 		WAL_TEST(lost_vote_stops_the_member),
 		WAL_TEST(latest_vote_survives_one_bad_copy),

@@ -38,22 +38,20 @@ read_without_control(FileOps *fs, ControlRecord *control, WalState *state)
 		   wal_state_read(fs, 0, 0, state) == 0;
 }
 
-/* Such a checkpoint would return the member to its former cluster, which lacks the later writes. */
+/* A new WAL from there would return the member to its former cluster, which lacks later writes. */
 static bool
-precedes_forcing(FileOps *fs, const ControlRecord *control)
+precedes_forcing(FileOps *fs, const NodeRecovered *found)
 {
 	LogPosition forced_after = lineage_file_load(fs).forced_after;
-	LogPosition checkpoint = {term_untagged(control->root.applied_term),
-							  control->root.applied_index};
+	LogPosition start = {term_untagged(found->applied_term), found->applied_index};
 
-	return control->cluster_id != 0 && forced_after.index != 0 &&
-		   logpos_compare(checkpoint, forced_after) <= 0;
+	return forced_after.index != 0 && logpos_compare(start, forced_after) <= 0;
 }
 
 /* Returns why the member must not replace its WAL, or NULL. */
 static const char *
 find_obstacle(FileOps *fs, const RepairPolicy *policy, const ControlRecord *control,
-			  const WalState *state)
+			  const WalState *state, const NodeRecovered *found)
 {
 	if (state->valid_copies == 0)
 		return WAL_STATE_NAME " with this member's vote is lost too, or belongs to another member";
@@ -64,7 +62,7 @@ find_obstacle(FileOps *fs, const RepairPolicy *policy, const ControlRecord *cont
 	/* The checkpoint's last entry was flushed, but the term in its hard state may not have been. */
 	if (state->body.term < term_untagged(control->root.applied_term))
 		return WAL_STATE_NAME " is older than the checkpoint";
-	if (precedes_forcing(fs, control))
+	if (precedes_forcing(fs, found))
 		return "only this WAL records that a new cluster was forced";
 	if (policy->is_disabled)
 		return "--corrupt-mend=false";
@@ -114,7 +112,7 @@ replace_wal(Shm *shm, FileOps *fs, const RepairPolicy *policy, Status failure, c
 	if (found->corruption[0] == '\0' ||
 		!(read_member(fs, &control, &state) || read_without_control(fs, &control, &state)))
 		return failure;
-	obstacle = find_obstacle(fs, policy, &control, &state);
+	obstacle = find_obstacle(fs, policy, &control, &state, found);
 	if (obstacle != NULL)
 		return refuse(failure, obstacle, message, message_size);
 	if (FAULT(wal_replaced_before_floor))

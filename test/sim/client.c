@@ -146,6 +146,14 @@ is_unknown(const Member *member, const ClientOp *op, const Reply *reply)
 		   member->installed_at >= op->began;
 }
 
+/* A rolled-back leader that wins its forgotten term again reports a lost entry as never appended. */
+static bool
+is_forgotten(const Member *member, const Reply *reply, uint64_t index)
+{
+	return reply->status == RUSD_LEADER_CHANGED && index > member->world->safe_index &&
+		   index > member->seen_applied;
+}
+
 static void
 take_reply(Client *client, Member *member, const Reply *reply)
 {
@@ -183,6 +191,11 @@ take_reply(Client *client, Member *member, const Reply *reply)
 		return;
 	}
 	index = history_find(member->history, &op->id);
+	if (is_forgotten(member, reply, index))
+	{
+		world->settled = true;
+		return;
+	}
 	if (index != 0)
 	{
 		check_committed(client, member, op, reply, index);

@@ -136,6 +136,7 @@ may_lack_quorum(World *world)
 		has_lost |= member->state == MEMBER_GONE && model->members[i] != MODEL_NO_MEMBER;
 		/* It served alone and lost its data.  A peer without a store cannot make it exit. */
 		has_lost |= member->volume.is_behind && share_stands_for(member);
+		has_lost |= admits_no_peer(member) && model->members[i] == MODEL_VOTER;
 		informed += model->members[i] == MODEL_VOTER && is_running(member) &&
 					!admits_no_peer(member) &&
 					member->control.configuration_index == model->configuration_index;

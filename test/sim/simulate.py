@@ -96,7 +96,8 @@ def test_lone_member_and_other_store_lost(simulate):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [pytest.param(10503206, id="corrupt-wal-after-forcing"), pytest.param(10602230, id="corrupt-before-first-election"),
-                                  pytest.param(10602897, id="floor-ended-by-restored-leader")])
+                                  pytest.param(10602897, id="floor-ended-by-restored-leader"),
+                                  pytest.param(10708277, id="one-of-two-corrupt-before-first-election"), pytest.param(10719058, id="forgotten-write-refused")])
 def test_disaster_regressions(simulate, seed):
     simulate([seed], "--disasters")
 

@@ -531,7 +531,7 @@ test_slow_answers(void **state)
 	Client *slow[SNAPSHOT_PINS];
 	Client *small;
 	Etcdserverpb__RangeResponse *range;
-	char key[8];
+	char key[16];
 	int i;
 
 	(void) state;

@@ -832,7 +832,7 @@ test_long_history(void **state)
 	for (int i = 0; i < RARE_KEYS; i++)
 	{
 		Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
-		char name[8];
+		char name[16];
 
 		snprintf(name, sizeof(name), "k%02d", i);
 		create.key = data_of(bytes_of(name));

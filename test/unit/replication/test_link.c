@@ -59,40 +59,38 @@ fill(uint8_t *bytes, size_t length, uint64_t seed)
 
 /* ---- frames ---------------------------------------------------------------------------------- */
 
-static PeerMessage
-an_append(void)
-{
-	return (PeerMessage){.kind = PEER_RAFT,
-						 .raft = {.kind = MESSAGE_APPEND,
-								  .from = OWN,
-								  .to = OTHER,
-								  .term = 5,
-								  .index = 7,
-								  .log_term = 4,
-								  .commit_index = 6,
-								  .commit_term = 4,
-								  .last_index = 9,
-								  .round = 77,
-								  .run_count = 2,
-								  .runs = {{8, 4}, {9, 5}},
-								  .is_ill = true,
-								  .is_news = true,
-								  .may_be_cut = true,
-								  .depends_on = 512,
-								  .log_begin = 1024,
-								  .log_end = 4096}};
-}
+/* Static, so that its padding is zero. */
+static const PeerMessage an_append = {.kind = PEER_RAFT,
+									  .raft = {.kind = MESSAGE_APPEND,
+											   .from = OWN,
+											   .to = OTHER,
+											   .term = 5,
+											   .index = 7,
+											   .log_term = 4,
+											   .commit_index = 6,
+											   .commit_term = 4,
+											   .last_index = 9,
+											   .round = 77,
+											   .run_count = 2,
+											   .runs = {{8, 4}, {9, 5}},
+											   .is_ill = true,
+											   .is_news = true,
+											   .may_be_cut = true,
+											   .depends_on = 512,
+											   .log_begin = 1024,
+											   .log_end = 4096}};
 
 static void
 frames_tell_what_was_said(void **state)
 {
-	PeerMessage message = an_append();
+	PeerMessage message;
 	PeerMessage said;
 	alignas(8) uint8_t bytes[PEER_FRAME_HEAD_MAX + 16];
 	Bytes body;
-	uint32_t length = peer_frame_encode(&message, 16, bytes);
+	uint32_t length = peer_frame_encode(&an_append, 16, bytes);
 
 	(void) state;
+	memcpy(&message, &an_append, sizeof(message));
 	fill(bytes + length, 16, 1);
 	body = (Bytes){bytes + length, 16};
 	/* In a ring the message keeps all of its fields. */
@@ -112,7 +110,7 @@ frames_tell_what_was_said(void **state)
 static void
 damaged_frames_are_refused(void **state)
 {
-	PeerMessage message = an_append();
+	PeerMessage message = an_append;
 	PeerMessage said;
 	alignas(8) uint8_t bytes[PEER_FRAME_HEAD_MAX];
 	uint32_t length = peer_frame_encode(&message, 0, bytes);
@@ -208,7 +206,7 @@ compact_form_is_stable(void **state)
 static void
 corrupt_compact_frames_are_rejected(void **state)
 {
-	PeerMessage message = an_append();
+	PeerMessage message = an_append;
 	uint64_t from = message.raft.from, to = message.raft.to;
 	uint32_t head = peer_frame_encode(&message, 16, full_frame);
 	Bytes frame = make_compact(head, 16);

@@ -130,6 +130,8 @@ submit(NetStream *stream, int status, const char *lines, char *length, bool has_
 	if (length != NULL)
 		(void) add_header(headers, &count, (char *) (uintptr_t) "content-length", length);
 	h2_http_add_lines(headers, &count, copy);
+	if (has_body)
+		h2_begin_data(stream);
 	if (nghttp2_submit_response(stream->session->h2.ng, stream->id, headers, count,
 								has_body ? &provider : NULL) != 0)
 		stream_reset(stream, NGHTTP2_INTERNAL_ERROR);

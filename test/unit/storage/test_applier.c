@@ -622,6 +622,38 @@ test_compaction_and_watches(void **state)
 	node_destroy(node);
 }
 
+/* [rpc-31] The removal waits for the response to a write as it does for a watch. */
+static void
+test_compaction_and_holds(void **state)
+{
+	Node *node = node_create();
+	_Atomic int64_t *held = &node->shm->areas[node->slot]->held_revision;
+
+	(void) state;
+	for (int i = 0; i < 10; i++)
+		(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
+	atomic_store(held, 1);
+	compact(node, 3, false);
+	assert_int_equal(compacted_up_to(node), -1);
+	/* The oldest write now is one that followed the compaction. */
+	atomic_store(held, 4);
+	settle(node);
+	assert_int_equal(compacted_up_to(node), 3);
+	compact(node, 4, false);
+	node->now_ns += 9 * SECOND;
+	settle(node);
+	assert_int_equal(compacted_up_to(node), 3);
+	node->now_ns += 1 * SECOND;
+	settle(node);
+	assert_int_equal(compacted_up_to(node), 4);
+	compact(node, 5, false);
+	assert_int_equal(compacted_up_to(node), 4);
+	slot_mark_dead(node->shm, node->slot);
+	settle(node);
+	assert_int_equal(compacted_up_to(node), 5);
+	node_destroy(node);
+}
+
 /* If somebody needs the room, the removal waits at most a second for clients that do not read. */
 static void
 test_compaction_is_asked_for(void **state)
@@ -1096,6 +1128,7 @@ main(void)
 		cmocka_unit_test(test_hand_over),
 		cmocka_unit_test(test_physical_compaction),
 		cmocka_unit_test(test_compaction_and_watches),
+		cmocka_unit_test(test_compaction_and_holds),
 		cmocka_unit_test(test_compaction_is_asked_for),
 		cmocka_unit_test(test_defragment),
 		cmocka_unit_test(test_defragment_without_room),

@@ -13,6 +13,7 @@ SERVER_OBJS += src/backend/api/rpc/methods.o
 SERVER_OBJS += src/backend/api/rpc/permissions.o
 SERVER_OBJS += src/backend/api/rpc/propose.o
 SERVER_OBJS += src/backend/api/rpc/readindex.o
+SERVER_OBJS += src/backend/api/rpc/responses.o
 SERVER_OBJS += src/backend/api/rpc/activity.o
 SERVER_OBJS += src/backend/api/rpc/snapshots.o
 SERVER_OBJS += src/backend/api/rpc/trace.o

@@ -123,7 +123,7 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 	if (status == RUSD_OK)
 	{
 		length = range_item_length(&item, range->keys_only);
-		if (length > SMALL_ANSWER || !answer_has_memory(call, length))
+		if (length > SMALL_ANSWER || !response_admit(call, length))
 			return RUSD_AGAIN;
 		/* A value of several pages names them to the pager all at once, but only if it waits. */
 		if (length > PAGE_BYTES)
@@ -216,12 +216,12 @@ begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 		if (status != RUSD_AGAIN)
 			return status;
 	}
-	if (!answer_has_memory(call, READ_MEMORY))
-		return answer_await_memory(call);
+	if (!response_admit(call, READ_MEMORY))
+		return response_wait(call);
 	if (answer == NULL)
 		answer = arena_alloc(&call->arena, sizeof(*answer));
 	if (answer == NULL)
-		return answer_await_memory(call);
+		return response_wait(call);
 	memset(answer, 0, sizeof(*answer));
 	answer->parts[0].literal =
 		(Bytes){answer->head, header_encode(rpc_control(call->rpc), shared->snapshot.root.revision,
@@ -229,7 +229,7 @@ begin_keys(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 	call->state = answer;
 	answer->range.on_measured = answer_keys;
 	status = measure_first(call, &answer->range, shared, view_main);
-	return status == RUSD_MEMORY_EXCEEDED ? answer_await_memory(call) : status;
+	return status == RUSD_MEMORY_EXCEEDED ? response_wait(call) : status;
 }
 
 Status
@@ -481,12 +481,12 @@ begin_stream(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 	RangeStream *stream = call->state;
 	Status status;
 
-	if (!answer_has_memory(call, READ_MEMORY))
-		return answer_await_memory(call);
+	if (!response_admit(call, READ_MEMORY))
+		return response_wait(call);
 	if (stream == NULL)
 		stream = arena_alloc(&call->arena, sizeof(*stream));
 	if (stream == NULL)
-		return answer_await_memory(call);
+		return response_wait(call);
 	memset(stream, 0, sizeof(*stream));
 	stream->source = (NetSource){
 		.pull = range_stream_pull, .close = range_stream_close, .next = range_stream_next};
@@ -497,7 +497,7 @@ begin_stream(RpcCall *call, SharedSnapshot *shared, int64_t view_main)
 	call->state = stream;
 	stream->range.on_measured = answer_stream;
 	status = measure_first(call, &stream->range, shared, view_main);
-	return status == RUSD_MEMORY_EXCEEDED ? answer_await_memory(call) : status;
+	return status == RUSD_MEMORY_EXCEEDED ? response_wait(call) : status;
 }
 
 /* Also refuses the sort orders and filters that a stream does not support (KV-51). */
@@ -521,10 +521,9 @@ kv_range_stream(RpcCall *call)
 /* ==== Put, DeleteRange, Compact ==== */
 
 /*
- * The answer to a write is made after the write was applied.  The reply names a state of the store
- * that has the write.  Some answers also need the keys as they were before the write.  They are
- * read from the same state, but without the changes from the write's revision on.  For that they
- * are read at the view (main, 0), where main is this revision (store/range.h).
+ * The answer to a write is made after the write was applied.  Some answers also need the keys as they
+ * were before the write.  They are read at the view (main, 0), where main is the write's revision
+ * (store/range.h).
  */
 
 #define TAG_PREV_KV WIRE_TAG(2, WIRE_BYTES)

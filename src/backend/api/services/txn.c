@@ -26,9 +26,9 @@ typedef struct TxnState
 /* ==== answers ==== */
 
 /*
- * The applier tells only three things: the main revision at which the transaction has run, the
- * state that has its effects, and the first branches that it has taken.  The rest follows from the
- * store, which can show this state as it was at an earlier moment.  Such a moment is called a view.
+ * The applier reports only the main revision at which the transaction has run, and the first
+ * branches that it has taken.  The rest follows from the store, which can show its state as it was
+ * at an earlier moment.  Such a moment is called a view.
  * At the view (main, 0) the store is as it was before the transaction.  So this view tells whether
  * further compares hold.  An operation has the view (main, sub) if the operations before it have
  * made sub changes.  This view has the keys that a range returns, the keys that a delete has deleted,
@@ -474,8 +474,8 @@ read_txn(RpcCall *call)
 	status = snapshot_for_read(call, serializable, &shared);
 	if (status != RUSD_OK)
 		return status;
-	if (!answer_has_memory(call, READ_MEMORY))
-		return answer_await_memory(call);
+	if (!response_admit(call, READ_MEMORY))
+		return response_wait(call);
 	read = arena_zalloc(&call->arena, sizeof(*read));
 	if (read == NULL)
 		return RUSD_MEMORY_EXCEEDED;
@@ -501,11 +501,15 @@ measure_written(RpcCall *call)
 {
 	WriteTxn *write = (WriteTxn *) call->measuring;
 	Maker maker;
-	Status status = walk_choose(&write->walk);
+	Status status;
 
+	/* After a wait the root is another one.  Finished nodes stay valid, but a cursor does not. */
+	if (!write->answer.measuring.is_sliced)
+		branches_restart(&write->walk.branches);
+	status = walk_choose(&write->walk);
 	if (status == RUSD_OK)
 		status = make_answer(&write->walk, write->answer.reply.revision, &maker);
-	if (status != RUSD_AGAIN)
+	if (status != RUSD_AGAIN && status != RUSD_MEMORY_EXCEEDED)
 		count_nodes(&write->walk);
 	if (status != RUSD_OK)
 		return status;
@@ -520,7 +524,7 @@ write_replied(RpcCall *call, const Reply *reply)
 {
 	WriteTxn *write = (WriteTxn *) call->measuring;
 
-	Check((reply->flags & REPLY_PINNED) != 0 || txn_answer_is_known(call->request));
+	Check(call->held_revision != 0 || txn_answer_is_known(call->request));
 	write->walk.measuring = &write->answer.measuring;
 	write->walk.snapshot = &write->answer.snapshot;
 	write->walk.main = reply_main(reply);

@@ -654,7 +654,7 @@ waits_for_writes(Session *session)
 	if (likely(!session->memory.gate.is_tight) || session->rpc->proposals < TIGHT_PROPOSALS)
 		return false;
 	/* If most calls wait for their responses, only the client's window updates free memory. */
-	if (answer_memory_due(session->rpc) == UINT64_MAX &&
+	if (responses_due(session->rpc) == UINT64_MAX &&
 		session->rpc->proposals < session->rpc->live_count / 2)
 		return false;
 	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */

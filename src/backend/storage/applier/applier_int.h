@@ -116,6 +116,13 @@ typedef struct DeleteLog
 	Departed departed[DEPARTED_MAX];
 } DeleteLog;
 
+/* The lowest BackendArea.held_revision that a compaction must wait for, as last seen. */
+typedef struct OldestHold
+{
+	int64_t revision;
+	uint32_t slot; /* 0: no backend holds a compacted revision */
+} OldestHold;
+
 struct Applier
 {
 	Shm *shm;
@@ -161,6 +168,7 @@ struct Applier
 	/* No more frames can be taken back, so the entry is applied with the frames that are free. */
 	bool forced;
 	bool warned_short;
+	OldestHold oldest_hold;
 	/*
 	 * The entry in `held` is tried again when this number of frames is free.  0 if no entry waits.
 	 */

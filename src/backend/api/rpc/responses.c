@@ -77,6 +77,9 @@ response_admit(RpcCall *call, uint64_t bytes)
 		return true;
 	if (!is_next(call))
 		return false;
+	/* Unread responses must leave memory for new calls. */
+	if (unlikely(is_at_limit(rpc, UNSENT_BLOCKED)) && memory_is_tight(rpc))
+		return false;
 	/* A response that net cannot copy fails for good. */
 	return likely(rpc->unsent_bytes[UNSENT_IN_ORDER] == 0 && !memory_is_tight(rpc)) ||
 		   budget_has_space(rpc->budget, bytes);
@@ -116,10 +119,20 @@ response_count(RpcCall *call, uint64_t bytes)
 	UnsentKind kind = call->is_in_order ? UNSENT_IN_ORDER : UNSENT_OVERTAKING;
 
 	bytes = Min(bytes, SMALL_ANSWER);
-	rpc->unsent_bytes[kind] += bytes - call->unsent_bytes;
+	rpc->unsent_bytes[call->blocked_ns != 0 ? UNSENT_BLOCKED : kind] += bytes - call->unsent_bytes;
 	if (bytes < call->unsent_bytes)
 		rpc->memory_retry_ns = 0;
 	call->unsent_bytes = (uint32_t) bytes;
+}
+
+void
+response_note_window(RpcCall *call, bool is_blocked)
+{
+	uint32_t bytes = call->unsent_bytes;
+
+	response_count(call, 0);
+	call->blocked_ns = is_blocked ? Max(call->rpc->now_ns, 1) : 0;
+	response_count(call, bytes);
 }
 
 void

@@ -66,7 +66,7 @@ source_close(NetSource *source)
 static Status
 put_done(RpcCall *call, const Reply *reply)
 {
-	reply_unpin(call->rpc, reply);
+	(void) reply;
 	((PutMany *) call->state)->puts++;
 	return RUSD_OK;
 }

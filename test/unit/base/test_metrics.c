@@ -379,7 +379,7 @@ test_gauges(void **state)
 	atomic_store(&shm->heads[slot].state, SLOT_LIVE);
 	atomic_store(&area->snapshot_pins[2], 9);
 	atomic_store(&area->snapshot_pins[7], 11);
-	atomic_store(&area->result_pin, UINT64_C(9) << 16 | 3);
+	atomic_store(&area->hold_count, 3);
 	atomic_store(&area->proposal_head, 96);
 	atomic_store(&shm->ring_tails[slot].proposals, 32);
 	atomic_store(&shm->claims[slot].memory_taken, 4096);

@@ -586,7 +586,7 @@ a_slot_is_given_out_again_only_when_all_have_let_go(void **state)
 	/* It has used everything. */
 	area = shm->areas[a];
 	atomic_store(&area->snapshot_pins[3], 99);
-	atomic_store(&area->result_pin, 5 << 16 | 2);
+	atomic_store(&area->held_revision, 5);
 	atomic_store(&area->counters[1], 10);
 	atomic_store(&area->proposal_head, 800);
 	atomic_store(&shm->ring_tails[a].proposals, 640);
@@ -618,7 +618,7 @@ a_slot_is_given_out_again_only_when_all_have_let_go(void **state)
 	assert_int_equal(slot_free_dead(shm), 0);
 	assert_int_equal(atomic_load(&shm->ended_counters[1]), 10);
 	assert_int_equal(atomic_load(&area->snapshot_pins[3]), 0);
-	assert_int_equal(atomic_load(&area->result_pin), 0);
+	assert_int_equal(atomic_load(&area->held_revision), 0);
 	assert_int_equal(atomic_load(&area->proposal_head), 0);
 
 	assert_true(slot_allocate(shm, &c));

@@ -216,30 +216,25 @@ test_put(void **state)
 	assert_int_equal(reply.status, RUSD_OK);
 	assert_int_equal(reply.revision, 2);
 	assert_int_equal(reply.flags, REPLY_CHANGED);
-	assert_int_equal(atomic_load(&area->result_pin) & 0xffff, 0);
 	assert_int_equal(snapshot_pin(&access, &snapshot), RUSD_OK);
 	assert_int_equal(snapshot.root.number, reply.root);
 	assert_int_equal(range_get(&snapshot, (Bytes){(const uint8_t *) "a", 1}, 3, 0, &item), RUSD_OK);
 	snapshot_unpin(&snapshot);
-	/*
-	 * The result pin holds the root of each answer that the backend reads from the store.  The
-	 * previous value can still be read there.
-	 */
+	/* [rpc-31] The newest root shows the previous value of each write. */
 	(void) append_put(node, "a", "2", ENTRY_WANTS_PIN, node->shm->incarnation);
 	(void) append_put(node, "a", "3", ENTRY_WANTS_PIN, node->shm->incarnation);
 	commit(node);
 	settle(node);
-	assert_int_equal(atomic_load(&area->result_pin) & 0xffff, 2);
 	for (int i = 0; i < 2; i++)
 	{
 		assert_true(reply_take(&node->backend, &reply));
-		assert_int_equal(reply.flags, REPLY_CHANGED | REPLY_PINNED);
-		snapshot_of_reply(&access, &reply, &snapshot);
+		assert_int_equal(reply.flags, REPLY_CHANGED);
+		assert_int_equal(snapshot_pin(&access, &snapshot), RUSD_OK);
 		assert_int_equal(
 			range_get(&snapshot, (Bytes){(const uint8_t *) "a", 1}, reply.revision, 0, &item),
 			RUSD_OK);
 		assert_int_equal(item.mod_revision, reply.revision - 1);
-		result_unpin(area);
+		snapshot_unpin(&snapshot);
 	}
 	node_destroy(node);
 }
@@ -302,13 +297,11 @@ test_identities(void **state)
 	settle(node);
 	assert_int_equal(atomic_load(&node->shm->positions->applied_index), 2);
 	assert_false(reply_take(&node->backend, &reply)); /* [applier-3] */
-	assert_int_equal(atomic_load(&node->shm->areas[node->slot]->result_pin), 0);
 	(void) append_put(node, "a", "3", ENTRY_WANTS_PIN, node->shm->incarnation);
 	commit(node);
 	slot_mark_dead(node->shm, node->slot);
 	settle(node);
 	assert_int_equal(atomic_load(&node->shm->positions->applied_index), 3);
-	assert_int_equal(atomic_load(&node->shm->areas[node->slot]->result_pin), 0);
 	assert_int_equal(atomic_load(&node->shm->applier_acks[node->slot].generation),
 					 node->generation);
 	node_destroy(node);
@@ -1072,47 +1065,37 @@ pass_time(Node *node, int seconds)
 static void
 test_holders_are_named(void **state)
 {
-	for (int by_result = 0; by_result < 2; by_result++)
-	{
-		Node *node = node_create();
-		BackendArea *area = node->shm->areas[node->slot];
-		_Atomic uint64_t *named = &node->shm->requests->backend_to_kill;
-		uint32_t other;
-		RootState root;
+	Node *node = node_create();
+	BackendArea *area = node->shm->areas[node->slot];
+	_Atomic uint64_t *named = &node->shm->requests->backend_to_kill;
+	uint32_t other;
+	RootState root;
 
-		(void) state;
-		assert_true(slot_allocate(node->shm, &other));
-		if (by_result)
-			atomic_store(&area->result_pin, UINT64_C(1) << 16 | 1);
-		else
-			atomic_store(&area->snapshot_pins[3], 1);
-		for (int i = 0; i < 5; i++)
-		{
-			(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
-			commit(node);
-			settle(node);
-		}
-		shm_root_read(node->shm, &root);
-		atomic_store(&node->shm->areas[other]->snapshot_pins[0], root.number);
-		atomic_store(&node->shm->areas[other]->result_pin, root.number << 16 | 1);
-		pass_time(node, 20);
-		assert_int_equal(atomic_load(named), 0);
-		atomic_store(&node->shm->requests->pages_wanted, 4000);
+	(void) state;
+	assert_true(slot_allocate(node->shm, &other));
+	atomic_store(&area->snapshot_pins[3], 1);
+	for (int i = 0; i < 5; i++)
+	{
+		(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
+		commit(node);
 		settle(node);
-		if (!by_result)
-		{
-			/* A reader has some time to let go of a snapshot that was ended. */
-			pass_time(node, 2);
-			assert_int_equal(atomic_load(named), 0);
-		}
-		pass_time(node, 7);
-		assert_int_equal(atomic_load(named), name_of(node));
-		/* The process is killed, so nobody is named any more. */
-		slot_mark_dead(node->shm, node->slot);
-		settle(node);
-		assert_int_equal(atomic_load(named), 0);
-		node_destroy(node);
 	}
+	shm_root_read(node->shm, &root);
+	atomic_store(&node->shm->areas[other]->snapshot_pins[0], root.number);
+	pass_time(node, 20);
+	assert_int_equal(atomic_load(named), 0);
+	atomic_store(&node->shm->requests->pages_wanted, 4000);
+	settle(node);
+	/* A reader has some time to let go of a snapshot that was ended. */
+	pass_time(node, 2);
+	assert_int_equal(atomic_load(named), 0);
+	pass_time(node, 7);
+	assert_int_equal(atomic_load(named), name_of(node));
+	/* The process is killed, so nobody is named any more. */
+	slot_mark_dead(node->shm, node->slot);
+	settle(node);
+	assert_int_equal(atomic_load(named), 0);
+	node_destroy(node);
 }
 
 int

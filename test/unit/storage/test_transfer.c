@@ -701,17 +701,14 @@ readers_of_the_old_state_end_first(void **state)
 	Snapshot refused;
 	const TransferBase nothing = {0};
 	TransferSend *send;
-	BackendArea *area;
 	size_t length;
 	uint64_t index;
 	uint64_t term;
 
 	make_source(source, pair->disks[0]);
 	make_target(target, pair->disks[1], 8);
-	area = target->reader.area;
 	assert_int_equal(snapshot_pin(&target->reader, &held), RUSD_OK);
 	assert_int_equal(transfer_send_create(&target->transfer, &nothing, &send), RUSD_OK);
-	result_pin(area, held.root.number);
 	assert_int_equal(receive_from(source, target, &index, &term), RUSD_OK);
 	order_install(target, index, term);
 	assert_int_equal(settle(target), RUSD_OK);
@@ -731,9 +728,6 @@ readers_of_the_old_state_end_first(void **state)
 	assert_int_equal(settle(target), RUSD_OK);
 	assert_false(install_is_done(target));
 	transfer_send_destroy(send);
-	assert_int_equal(settle(target), RUSD_OK);
-	assert_false(install_is_done(target));
-	result_unpin(area);
 	assert_int_equal(settle(target), RUSD_OK);
 	assert_int_equal(install_status(target), RUSD_OK);
 	assert_same_state(source, target);

@@ -333,7 +333,6 @@ changed(RpcCall *call, const Reply *reply)
 {
 	uint8_t *scratch = call->rpc->scratch;
 
-	reply_unpin(call->rpc, reply);
 	return call_answer(call, scratch,
 					   header_encode(rpc_control(call->rpc), reply->revision, scratch));
 }
@@ -453,7 +452,6 @@ token_given(RpcCall *call, const Reply *reply)
 	char text[SIMPLE_TOKEN_BYTES];
 	Bytes token;
 
-	reply_unpin(call->rpc, reply);
 	snprintf(text, sizeof(text), "%s.%" PRIu64, login->letters, reply->value);
 	secret_forget(call->state);
 	token = bytes_of_text(text);

@@ -419,7 +419,7 @@ answer_own_removal(RpcCall *call)
 static Status
 change_replied(RpcCall *call, const Reply *reply)
 {
-	reply_unpin(call->rpc, reply);
+	(void) reply;
 	if (((const MemberChange *) call->state)->entry.action == MEMBER_PROMOTE)
 		count(call->rpc->area, COUNTER_PROMOTED, 1);
 	return call_go_on(call, answer_change);
@@ -698,7 +698,6 @@ follow_taken(RpcCall *call, const Reply *reply)
 	Rusdpb__TakeResponse response = RUSDPB__TAKE_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 
-	reply_unpin(call->rpc, reply);
 	header_fill_at(call->rpc, &header, reply->revision);
 	response.header = &header;
 	response.number = reply->value;

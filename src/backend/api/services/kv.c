@@ -604,7 +604,6 @@ answer_plain(RpcCall *call, const Reply *reply, const uint8_t *rest, size_t rest
 	uint8_t *scratch = call->rpc->scratch;
 	size_t length;
 
-	reply_unpin(call->rpc, reply);
 	length = header_encode(rpc_control(call->rpc), reply->revision, scratch);
 	if (rest_length > 0)
 		memcpy(scratch + length, rest, rest_length);

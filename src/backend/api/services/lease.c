@@ -56,7 +56,6 @@ grant_replied(RpcCall *call, const Reply *reply)
 	response.id = request->id;
 	response.ttl = Max(request->ttl, lease_least_ttl());
 	count_lease(call, 1);
-	reply_unpin(call->rpc, reply);
 	header_fill_at(call->rpc, &header, reply->revision);
 	return call_answer_message(call, &response.base);
 }
@@ -99,7 +98,6 @@ revoke_replied(RpcCall *call, const Reply *reply)
 
 	response.header = &header;
 	count_lease(call, -1);
-	reply_unpin(call->rpc, reply);
 	header_fill_at(call->rpc, &header, reply->revision);
 	return call_answer_message(call, &response.base);
 }

@@ -379,7 +379,6 @@ alarm_answer(RpcCall *call)
 static Status
 alarm_replied(RpcCall *call, const Reply *reply)
 {
-	reply_unpin(call->rpc, reply);
 	/*
 	 * The answer names the alarm if the alarm is active, or was active until this request (MAINT-3,
 	 * MAINT-4).
@@ -627,7 +626,7 @@ maintenance_conditions(RpcCall *call, Bytes *lines)
 static Status
 defragment_replied(RpcCall *call, const Reply *reply)
 {
-	reply_unpin(call->rpc, reply);
+	(void) reply;
 	/* The answer has no header (MAINT-20). */
 	return call_answer(call, call->rpc->scratch, 0);
 }

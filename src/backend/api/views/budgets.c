@@ -22,7 +22,6 @@ budget_changed(RpcCall *call, const Reply *reply)
 	Rusdpb__BudgetResponse response = RUSDPB__BUDGET_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 
-	reply_unpin(call->rpc, reply);
 	header_fill_at(call->rpc, &header, reply->revision);
 	response.header = &header;
 	return call_answer_message(call, &response.base);

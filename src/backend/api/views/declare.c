@@ -69,7 +69,7 @@ declare_replied(RpcCall *call, const Reply *reply)
 {
 	Declaration *declaration = call->state;
 
-	reply_unpin(call->rpc, reply);
+	(void) reply;
 	declaration->is_done =
 		declaration->roster.list.count == 0 || roster_count_undeclared(&declaration->roster) == 0;
 	return declare_respond(call);

@@ -287,12 +287,8 @@ wait_for_reply(ProposalWriter *writer, uint64_t sequence, Reply *reply)
 	{
 		latch_reset(my_latch);
 		while (reply_take(writer, reply))
-		{
-			if ((reply->flags & REPLY_PINNED) != 0)
-				result_unpin(my_area);
 			if (reply->sequence == sequence)
 				return reply->status < RUSD_STATUS_COUNT ? (Status) reply->status : RUSD_INVALID;
-		}
 		(void) latch_wait(my_latch, POLL_MS, WAIT_EVENT_COMPARE_RAFT);
 	}
 	return RUSD_TIMEOUT;

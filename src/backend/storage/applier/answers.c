@@ -3,10 +3,8 @@
  *	  Sends answers to backends, and wakes processes that wait for the applied index.  Process
  *	  applier.
  *
- * An answer must not arrive before its result is visible.  So the order is: pins, root, applied
- * index, answers [applier-1].  A result pin is taken before the root that it names is published.
- * After that it would be too late, because the next publication may already let the pages of that
- * root be reused.
+ * An answer must not arrive before its result is visible.  So the order is: root, applied index,
+ * answers [applier-1].
  *
  * src/backend/storage/applier/answers.c
  */
@@ -88,31 +86,7 @@ answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *resul
 		later_add(applier, header->id.slot, &reply, (int64_t) result->value);
 		return;
 	}
-	applier->answers[applier->answer_count++] =
-		(Answer){.slot = header->id.slot,
-				 .wants_pin = (header->flags & ENTRY_WANTS_PIN) != 0 && result->status == RUSD_OK,
-				 .reply = reply};
-}
-
-void
-answers_pin(Applier *applier)
-{
-	uint64_t root = store_next_root(applier->store);
-
-	for (uint32_t i = 0; i < applier->answer_count; i++)
-	{
-		Answer *answer = &applier->answers[i];
-
-		/*
-		 * If the backend dies after this check, result_pin() does no harm, because the area is not
-		 * reused before a later turn of the applier.
-		 */
-		if (!answer->wants_pin ||
-			!slot_is_live(applier->shm, answer->slot, answer->reply.generation))
-			continue;
-		result_pin(applier->shm->areas[answer->slot], root);
-		answer->reply.flags |= REPLY_PINNED;
-	}
+	applier->answers[applier->answer_count++] = (Answer){.slot = header->id.slot, .reply = reply};
 }
 
 void
@@ -125,7 +99,7 @@ answers_send(Applier *applier)
 	{
 		Answer *answer = &applier->answers[i];
 
-		snapshot_fill_reply(root, &answer->reply);
+		answer->reply.root = root->number;
 		reply_send(&applier->replies, applier->shm, applier->shm->applier_replies, answer->slot,
 				   &answer->reply);
 	}
@@ -180,7 +154,7 @@ later_send(Applier *applier, int64_t done)
 			applier->later[kept++] = *later;
 			continue;
 		}
-		snapshot_fill_reply(root, &later->reply);
+		later->reply.root = root->number;
 		reply_send(&applier->replies, applier->shm, applier->shm->applier_replies, later->slot,
 				   &later->reply);
 		reply_wake(applier->shm, later->slot);

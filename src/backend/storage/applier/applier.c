@@ -286,7 +286,6 @@ publish_batch(Applier *applier)
 {
 	ShmPositions *positions = applier->shm->positions;
 
-	answers_pin(applier);
 	interests_note(applier->interests);
 	(void) store_publish(applier->store);
 	INJECT("apply-after-publish");

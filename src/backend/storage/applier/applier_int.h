@@ -33,7 +33,6 @@
 typedef struct Answer
 {
 	uint32_t slot;
-	bool wants_pin;
 	Reply reply;
 } Answer;
 
@@ -186,7 +185,6 @@ struct Applier
 	struct
 	{
 		uint64_t ns;
-		uint64_t root;    /* number of the newest root at that time */
 		uint64_t allowed; /* the value of oldest_allowed_root at that time */
 	} past, recent;
 	uint64_t holders_looked_ns;
@@ -227,11 +225,6 @@ extern void version_repair(Applier *applier);
 
 /* The following functions are in answers.c. */
 extern void answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result);
-/*
- * Pins the next root for the backends that will read their results from it.  To be called before
- * this root is published.
- */
-extern void answers_pin(Applier *applier);
 /* Sends the answers of the batch.  To be called after the batch is published. */
 extern void answers_send(Applier *applier);
 /*

@@ -466,24 +466,6 @@ tree_replace(TreeWriter *writer, const TreeKey *key, TreeRenew renew, void *arg)
 	return status == RUSD_OK ? path_put(writer, &path, built) : status;
 }
 
-Status
-tree_renew_root(TreeWriter *writer)
-{
-	TreePath path = {.depth = 1};
-	const TreePage *page;
-	Status status;
-
-	if (likely(writer->root.page == PAGE_NONE ||
-			   space_root(writer->space) - writer->root.birth <= TREE_ROOT_AGE_MAX))
-		return RUSD_OK;
-	status = tree_page(&writer->access, writer->root.page, writer->root.birth, &page);
-	if (status != RUSD_OK)
-		return status;
-	path.steps[0].page = (TreePage *) (uintptr_t) page;
-	path_make_writable(writer, &path);
-	return RUSD_OK;
-}
-
 /*
  * Finds a cell to change it in place, and its weights.  After the change, end_change() must be called.
  */

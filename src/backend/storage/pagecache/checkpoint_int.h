@@ -49,7 +49,7 @@ typedef enum CheckpointPhase
 typedef struct Holder
 {
 	uint32_t slot;
-	uint32_t pin; /* index in snapshot_pins, or SNAPSHOT_PINS for the result pin */
+	uint32_t pin; /* index in snapshot_pins */
 	uint64_t root;
 } Holder;
 

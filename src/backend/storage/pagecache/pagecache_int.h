@@ -100,8 +100,6 @@ typedef struct PinSet
 	uint32_t capacity;
 	/* How many slots were in use.  The more there are, the longer it takes to read all pins. */
 	uint32_t slots_seen;
-	/* The lowest root that has a result pin.  Pages that died after this root may not be reused. */
-	uint64_t results_floor;
 } PinSet;
 
 extern Status pinset_create(PinSet *set, const Shm *shm);

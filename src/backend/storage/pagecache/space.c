@@ -587,7 +587,7 @@ dead_settle(DeadPages *dead, const PinSet *pins, uint64_t root, PageSpace *space
 	DeadList loose = take_unpinned(dead, pins);
 	DeadList *queue = &dead->queue;
 	/* Until the first root without a page is published, new readers can still reach the page. */
-	uint64_t last_death = Min(root - 1, pins->results_floor);
+	uint64_t last_death = root - 1;
 
 	while (loose.first < loose.count)
 		settle_first(dead, &loose, pins, space);
@@ -688,7 +688,7 @@ space_is_pinned(PageSpace *space)
 	/* Pairs with the fence in snapshot_pin, as in space_reclaim. */
 	atomic_thread_fence(memory_order_seq_cst);
 	pinset_read(&space->pins, space->shm);
-	return space->pins.count > 0 || space->pins.results_floor != UINT64_MAX;
+	return space->pins.count > 0;
 }
 
 bool

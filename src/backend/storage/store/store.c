@@ -130,12 +130,6 @@ store_destroy(Store *store)
 	free(store);
 }
 
-uint64_t
-store_next_root(const Store *store)
-{
-	return space_root(store->space);
-}
-
 const RootState *
 store_root(const Store *store)
 {
@@ -168,9 +162,6 @@ store_publish(Store *store)
 {
 	RootState *state = &store->state;
 
-	/* Replies tell the age of these pages in 32 bits.  Nobody has to read a page for it in practice. */
-	Check(tree_renew_root(&store->keys) == RUSD_OK &&
-		  tree_renew_root(&store->revisions) == RUSD_OK);
 	state->number = space_root(store->space);
 	state->keys = store->keys.root;
 	state->revisions = store->revisions.root;

@@ -140,10 +140,7 @@ entry_body(uint32_t kind, const uint8_t *payload, size_t length)
 		.kind = kind, .data = payload + header, .length = length > header ? length - header : 0};
 }
 
-/*
- * The backend wants to read its answer from the store.  The applier pins the version of the store
- * that contains the answer, until the backend has read it (result_pin()).
- */
+/* The backend reads its response from the store, under a hold [rpc-31].  The applier ignores this. */
 #define ENTRY_WANTS_PIN 1
 /*
  * The applier checks byte budgets, or records a new budget's baseline.  The store's level cannot

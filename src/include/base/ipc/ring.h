@@ -24,7 +24,7 @@
 #define REPLY_PLACES 256 /* in each of a backend's two reply rings; a power of two */
 /*
  * Request memory limits a connection's writes in flight, at over 2 kB each.  This only bounds what
- * raft and the applier hold for one slot, and keeps the count of BackendArea.result_pin in range.
+ * raft and the applier hold for one slot.
  */
 #define OPEN_REQUESTS_MAX 16384
 
@@ -38,13 +38,6 @@ typedef struct LeaseTime
 	uint64_t index;
 } LeaseTime;
 
-/* The root of a tree, in few bytes. */
-typedef struct ReplyTree
-{
-	uint32_t page; /* UINT32_MAX: the tree is empty */
-	uint32_t age;  /* Reply.root without the page's birth */
-} ReplyTree;
-
 typedef struct Reply
 {
 	uint64_t sequence;   /* RequestId.sequence (format/entry.h) */
@@ -57,12 +50,6 @@ typedef struct Reply
 			/* The store's revision after the request, for header.revision. */
 			int64_t revision;
 			uint64_t root; /* number of the first root that has the effects of the request */
-			/*
-			 * The next two fields are from the RootState of `root`, for a backend that reads its answer
-			 * from the store (snapshot_fill_reply).
-			 */
-			ReplyTree keys;
-			ReplyTree revisions;
 		};
 		LeaseTime lease;
 	};
@@ -77,12 +64,11 @@ typedef struct Reply
 	 * in raft's replies.
 	 */
 	uint32_t position;
+	uint64_t padding;
 } Reply;
 
 StaticAssert(sizeof(Reply) == 64, "a reply fills one cache line");
 
-/* BackendArea.result_pin keeps the pages of the reply's root until result_unpin(). */
-#define REPLY_PINNED 1
 #define REPLY_CHANGED 4 /* the request has raised the store's revision */
 /*
  * The request was applied, but the store is above its quota (QUOTA-6).  The backend must raise the

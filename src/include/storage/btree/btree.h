@@ -366,9 +366,6 @@ extern Status tree_detach_range(TreeWriter *writer, const TreeKey *from, const T
 								TreeRoot *taken);
 /* Merges the pages on the way to `key` with their neighbours, where a take has left them nearly empty. */
 extern Status tree_merge_edge(TreeWriter *writer, const TreeKey *key);
-/* Copies the root page if it is older than TREE_ROOT_AGE_MAX roots. */
-#define TREE_ROOT_AGE_MAX (UINT32_MAX / 2)
-extern Status tree_renew_root(TreeWriter *writer);
 extern Status tree_set_flags(TreeWriter *writer, const TreeKey *key, uint8_t flags);
 /* Overwrites some bytes of a value that lie in the leaf. */
 extern Status tree_overwrite(TreeWriter *writer, const TreeKey *key, size_t offset, Bytes bytes);

@@ -8,10 +8,6 @@
  * with space_reclaim(), which reads all pins.  When a process dies, its pins are cleared with its
  * slot.
  *
- * A process that moves from a result pin to a snapshot pin sets the snapshot pin before it gives up
- * the result pin.  So whoever collects pins must read a slot's result pin BEFORE its snapshot pins.
- * Then it sees at least one of the two.
- *
  * src/include/storage/store/snapshot.h
  */
 #ifndef STORE_SNAPSHOT_H
@@ -26,7 +22,7 @@ typedef struct Snapshot
 {
 	PageAccess *access;
 	RootState root;
-	/* Index in snapshot_pins.  -1: a result pin, or the applier itself, keeps the pages. */
+	/* Index in snapshot_pins.  -1: the applier itself keeps the pages. */
 	int pin;
 	/*
 	 * A reader with a view_main above this sees the newest version of every key.  Only such a
@@ -48,21 +44,5 @@ extern void snapshot_unpin(Snapshot *snapshot);
  * RUSD_SNAPSHOT_ENDED.
  */
 extern bool snapshot_is_ended(const Snapshot *snapshot);
-/* Writes into the reply what snapshot_of_reply() needs.  Only the applier may call this. */
-extern void snapshot_fill_reply(const RootState *root, Reply *reply);
-/*
- * A snapshot from a reply of the applier has only the keys and their history, at the revision of the
- * reply.  Without a pin of its own, it is valid until result_unpin() is called for that
- * reply.  snapshot_pin_reply() gives the snapshot a pin of its own, for work that takes long.  It
- * returns RUSD_AGAIN if no pin is free.
- */
-extern void snapshot_of_reply(PageAccess *access, const Reply *reply, Snapshot *snapshot);
-extern Status snapshot_pin_reply(PageAccess *access, const Reply *reply, Snapshot *snapshot);
-extern void result_unpin(BackendArea *area);
-/*
- * Pins the root for one reply to a backend.  The backend calls result_unpin() later.  Only the
- * applier may call this.
- */
-extern void result_pin(BackendArea *area, uint64_t root);
 
 #endif /* STORE_SNAPSHOT_H */

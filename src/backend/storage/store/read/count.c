@@ -144,7 +144,7 @@ requested_interval(const RangeSpec *spec)
 
 /*
  * Is it possible and useful to derive the count at an earlier view from the current one?  The
- * snapshot of a reply has neither the sums nor the changes.  Without a limit, or to sort all keys,
+ * middle of a transaction has no valid sums.  Without a limit, or to sort all keys,
  * the reader has to scan them anyway.
  */
 static bool

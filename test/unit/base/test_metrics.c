@@ -377,8 +377,8 @@ test_gauges(void **state)
 
 	(void) state;
 	atomic_store(&shm->heads[slot].state, SLOT_LIVE);
-	atomic_store(&area->snapshot_pins[2], 9);
-	atomic_store(&area->snapshot_pins[7], 11);
+	area_set_pin(area, 2, 9);
+	area_set_pin(area, 7, 11);
 	atomic_store(&area->hold_count, 3);
 	atomic_store(&area->proposal_head, 96);
 	atomic_store(&shm->ring_tails[slot].proposals, 32);

@@ -1073,7 +1073,7 @@ test_holders_are_named(void **state)
 
 	(void) state;
 	assert_true(slot_allocate(node->shm, &other));
-	atomic_store(&area->snapshot_pins[3], 1);
+	area_set_pin(area, 3, 1);
 	for (int i = 0; i < 5; i++)
 	{
 		(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
@@ -1081,7 +1081,7 @@ test_holders_are_named(void **state)
 		settle(node);
 	}
 	shm_root_read(node->shm, &root);
-	atomic_store(&node->shm->areas[other]->snapshot_pins[0], root.number);
+	area_set_pin(node->shm->areas[other], 0, root.number);
 	pass_time(node, 20);
 	assert_int_equal(atomic_load(named), 0);
 	atomic_store(&node->shm->requests->pages_wanted, 4000);

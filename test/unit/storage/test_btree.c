@@ -205,20 +205,20 @@ change_snapshot(Run *run)
 {
 	uint64_t which = random_below(&run->random, SNAPSHOTS);
 	Snapshot *snapshot = &run->snapshots[which];
-	_Atomic uint64_t *pin = &run->shm->areas[PROC_ESSENTIAL_COUNT]->snapshot_pins[which];
+	BackendArea *area = run->shm->areas[PROC_ESSENTIAL_COUNT];
 
 	if (snapshot->number != 0)
 	{
 		model_check_tree(&snapshot->model, &run->writer.access, snapshot->root); /* [pagecache-2] */
 		model_free(&snapshot->model);
 		snapshot->number = 0;
-		atomic_store(pin, 0);
+		area_set_pin(area, (uint32_t) which, 0);
 		return;
 	}
 	snapshot->number = space_root(run->space) - 1;
 	snapshot->root = run->writer.root;
 	model_copy(&run->model, &snapshot->model);
-	atomic_store(pin, snapshot->number);
+	area_set_pin(area, (uint32_t) which, snapshot->number);
 }
 
 static void
@@ -419,7 +419,7 @@ work_as_an_array_does(const Shape *shape)
 	{
 		if (run.snapshots[i].number != 0)
 			model_check_tree(&run.snapshots[i].model, &run.writer.access, run.snapshots[i].root);
-		atomic_store(&run.shm->areas[PROC_ESSENTIAL_COUNT]->snapshot_pins[i], 0);
+		area_set_pin(run.shm->areas[PROC_ESSENTIAL_COUNT], i, 0);
 	}
 	publish(&run);
 	space_reclaim(run.space);
@@ -736,8 +736,7 @@ moving_leaves_frames_free(void **state)
 	bounds.access = &run.writer.access;
 	assert_true(space_pages_end(run.space) > bounds.limit);
 	/* A reader pins this root, so no moved page is given back. */
-	atomic_store(&run.shm->areas[PROC_ESSENTIAL_COUNT]->snapshot_pins[0],
-				 space_root(run.space) - 1);
+	area_set_pin(run.shm->areas[PROC_ESSENTIAL_COUNT], 0, space_root(run.space) - 1);
 	do
 	{
 		assert_int_equal(tree_move_down(&run.writer, resume, &bounds, &done), RUSD_OK);

@@ -446,7 +446,7 @@ the_file_shrinks_but_not_under_an_old_reader(void **state)
 	old_root = after.writer.root;
 	model_copy(&node.handed[0].model, &old);
 	model_copy(&old, &after.model);
-	atomic_store(&after.shm->areas[PROC_ESSENTIAL_COUNT]->snapshot_pins[0], after.root.number);
+	area_set_pin(after.shm->areas[PROC_ESSENTIAL_COUNT], 0, after.root.number);
 	assert_non_null(memory_files_bytes(files, "data.0", &high));
 	while (after.model.count > 3)
 	{
@@ -461,7 +461,7 @@ the_file_shrinks_but_not_under_an_old_reader(void **state)
 	model_check_tree(&old, &access, old_root);
 
 	/* Once nobody reads it, its pages are taken back and the next checkpoint cuts the file. */
-	atomic_store(&after.shm->areas[PROC_ESSENTIAL_COUNT]->snapshot_pins[0], 0);
+	area_set_pin(after.shm->areas[PROC_ESSENTIAL_COUNT], 0, 0);
 	space_reclaim(after.space);
 	for (int i = 0; i < 3; i++)
 	{

@@ -143,12 +143,12 @@ asking_for_a_free_page_loads_nothing(void **state)
 			victim = page;
 	}
 	assert_int_not_equal(victim, PAGE_NONE);
-	atomic_store(&after.shm->areas[slot]->snapshot_pins[0], after.root.number);
+	area_set_pin(after.shm->areas[slot], 0, after.root.number);
 	space_free(after.space, victim, 1);
 	node_publish(&after);
 	assert_int_equal(node_checkpoint(&after), RUSD_OK);
 	free_frames = space_pages_free(after.space);
-	atomic_store(&after.shm->areas[slot]->snapshot_pins[0], 0);
+	area_set_pin(after.shm->areas[slot], 0, 0);
 	memory_files_on_read(files, reclaim_during_read, &after);
 	ask(after.shm, slot, victim + 1);
 	assert_int_equal(pager_step(after.pager), RUSD_OK);

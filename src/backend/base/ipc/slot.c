@@ -386,7 +386,7 @@ static void
 clear_area(Shm *shm, uint32_t slot)
 {
 	BackendArea *area = shm->areas[slot];
-	size_t kept = offsetof(BackendArea, snapshot_pins);
+	size_t kept = offsetof(BackendArea, held_revision);
 	uint64_t member_id;
 	EndedPeer *peer;
 

@@ -51,7 +51,7 @@ checkpointer_create(Shm *shm, FileOps *fs, const ClockOps *clock, uint64_t inter
 	checkpointer->durable_applied.position = atomic_load(&shm->positions->applied_position);
 	checkpointer->run = aligned_alloc(4096, RUN_PAGES * PAGE_BYTES);
 	checkpointer->durable_bitmap = calloc(map_words(shm->layout.frame_count), sizeof(uint64_t));
-	checkpointer->release.holder_capacity = shm->layout.slot_count * SNAPSHOT_PINS;
+	checkpointer->release.holder_capacity = shm->layout.slot_count;
 	checkpointer->release.holders = calloc(checkpointer->release.holder_capacity, sizeof(Holder));
 	status = checkpointer->run == NULL || checkpointer->release.holders == NULL ||
 					 checkpointer->durable_bitmap == NULL

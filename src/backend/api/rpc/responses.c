@@ -15,9 +15,10 @@
 
 /* ==== the queue ==== */
 
-/* Unsent responses may take this fraction of --backend-memory, or less while that is tight. */
+/* Each sum of unsent responses may take this fraction of --backend-memory at most. */
 #define UNSENT_DIVISOR 32
-#define UNSENT_TIGHT_DIVISOR 256
+/* While memory is tight, the limit is divided by this. */
+#define UNSENT_TIGHT_DIVISOR 8
 /* Shorter responses may overtake the queue.  They have a sum of their own, so it still moves. */
 #define SHORT_RESPONSE 4096
 
@@ -31,15 +32,12 @@ memory_is_tight(const Rpc *rpc)
 static uint64_t
 unsent_limit(const Rpc *rpc)
 {
-	uint64_t memory = rpc->shm->layout.backend_memory;
-	uint64_t low = Max(memory / UNSENT_TIGHT_DIVISOR, 4 * SMALL_ANSWER);
-	/* The window is an equal share, so that the limits of many connections still fit together. */
-	uint64_t share = rpc->gate != NULL ? rpc->gate->window : UINT64_MAX;
+	uint64_t limit = rpc->shm->layout.backend_memory / UNSENT_DIVISOR;
 
-	/* One long response, which the client may read slowly or last, must not block all others. */
-	if (memory_is_tight(rpc))
-		return Max(Min(low, share / 4), SMALL_ANSWER + SHORT_RESPONSE);
-	return Max(low, Min(memory / UNSENT_DIVISOR, share));
+	/* The window is an equal share, so that the limits of many connections still fit together. */
+	if (rpc->gate != NULL)
+		limit = Min(limit, rpc->gate->window);
+	return Max(memory_is_tight(rpc) ? limit / UNSENT_TIGHT_DIVISOR : limit, READ_MEMORY);
 }
 
 static bool

@@ -915,6 +915,34 @@ test_quiet_watch(void **state)
 	call_end(client);
 }
 
+/* WATCH-52: also if the last watch is cancelled before the responses are sent. */
+static void
+test_each_progress_request_is_answered(void **state)
+{
+	Client *client = open_stream((Bytes){NULL, 0});
+
+	(void) state;
+	create_watch(client, "a", "", 0);
+	for (int cancels = 0; cancels < 2; cancels++)
+	{
+		for (int i = 0; i < 3; i++)
+			send_progress(client);
+		if (cancels)
+			send_cancel(client, 0);
+		for (int i = -cancels; i < 3; i++)
+		{
+			Etcdserverpb__WatchResponse *response = receive(client);
+
+			assert_int_equal(response->watch_id, i < 0 ? 0 : -1);
+			done(response);
+		}
+		expect_nothing(client);
+	}
+	send_progress(client);
+	expect_nothing(client);
+	call_end(client);
+}
+
 /* Another watch for the newest event of key "a".  Has that event the previous version, too? */
 static bool
 newest_has_previous(Client *client)
@@ -1724,6 +1752,7 @@ main(void)
 		TEST(test_slow_election),
 		TEST(test_no_memory),
 		TEST(test_large_event_is_progress),
+		TEST(test_each_progress_request_is_answered),
 		TEST(test_no_snapshot_for_a_while),
 	};
 	int failed;

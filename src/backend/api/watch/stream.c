@@ -692,9 +692,9 @@ static Status
 next_progress(WatchStream *stream, const Output *out)
 {
 	const Head head = {.id = -1, .revision = stream->hub->seen};
-	Status status = RUSD_AGAIN;
+	Status status;
 
-	if (stream->progress == 0 || stream->answer_count > 0 || stream->due.first != NULL ||
+	if (stream->progress_requests == 0 || stream->answer_count > 0 || stream->due.first != NULL ||
 		withholds_events(stream))
 		return RUSD_AGAIN;
 	if (stream->hub->seen < stream->progress)
@@ -702,10 +702,14 @@ next_progress(WatchStream *stream, const Output *out)
 		watch_stream_wake(stream, stream->hub->is_behind ? stream->hub->due_ns : 0);
 		return RUSD_AGAIN;
 	}
-	if (watch_progress_is_known(stream))
-		status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
-	if (status != RUSD_MEMORY_EXCEEDED)
-		stream->progress = 0;
+	/* The request may have preceded the cancellation of the last watch. */
+	if (stream->oldest != NULL && !watch_progress_is_known(stream))
+	{
+		stream->progress_requests = 0;
+		return RUSD_AGAIN;
+	}
+	status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
+	stream->progress_requests -= status == RUSD_OK;
 	return status;
 }
 

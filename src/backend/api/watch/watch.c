@@ -265,7 +265,10 @@ take_request(RpcCall *call)
 			work_charge(call->rpc, call->watches);
 			shm_root_read(call->rpc->shm, &root);
 			if (watch_progress_is_known(stream))
+			{
+				stream->progress_requests++;
 				stream->progress = root.revision;
+			}
 			return RUSD_OK;
 		default:
 			return RUSD_OK;

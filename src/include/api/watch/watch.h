@@ -295,7 +295,8 @@ struct WatchStream
 	Watch *newest;
 	int64_t next_id; /* the search for a free id begins here (WATCH-3) */
 	WatchList due;
-	/* the store's revision when the client asked for progress (WATCH-52); 0: it has not asked */
+	/* Requests for progress that wait for their responses (WATCH-52), and the last one's revision. */
+	uint64_t progress_requests;
 	int64_t progress;
 	uint64_t period_ns; /* time between two notifications of progress */
 	/* when the next notification of progress is due; UINT64_MAX: no watch wants any */

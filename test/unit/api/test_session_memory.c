@@ -22,6 +22,7 @@
 
 static Shm shm;
 static _Atomic uint64_t live[MARK_WORDS];
+static _Atomic uint64_t claimers[MARK_WORDS];
 static SlotClaim claims[SLOTS];
 static Latch latches[SLOTS];
 static bool woken[SLOTS];
@@ -41,12 +42,14 @@ set_up(void **state)
 	(void) state;
 	shm = (Shm){.layout.slot_count = SLOTS,
 				.live_slots = live,
+				.claimers = claimers,
 				.claims = claims,
 				.latches = latches,
 				.memory_is_tight = &is_tight,
 				.requests = &requests};
 	memset(woken, 0, sizeof(woken));
 	memset(claims, 0, sizeof(claims));
+	memset(claimers, 0, sizeof(claimers));
 	for (int i = 0; i < SLOTS; i++)
 	{
 		atomic_fetch_or(&live[i / 64], UINT64_C(1) << i % 64);
@@ -230,6 +233,8 @@ nonsense_hurts_little(void **state)
 
 	(void) state;
 	atomic_store(&claims[PROC_ESSENTIAL_COUNT + 1].memory_taken, UINT64_MAX / 2);
+	for (int i = 0; i < MARK_WORDS; i++)
+		atomic_store(&claimers[i], UINT64_MAX);
 	assert_true(take(&one, 15 * MIB));
 	give(&one, 15 * MIB);
 }
@@ -312,6 +317,22 @@ waiters_are_served_in_order(void **state)
 	assert_false(reserve(&b, 0, 15 * MIB));
 	assert_true(reserve(&c, 0, 15 * MIB));
 	assert_true(woken[b.slot]);
+}
+
+static void
+sums_skip_idle_connections(void **state)
+{
+	SessionMemory idle = sibling(0), busy = sibling(1);
+
+	(void) state;
+	assert_true(take(&idle, MEMORY_FREE) && take(&busy, MIB));
+	assert_false(take(&idle, 64 * MIB));
+	assert_int_equal(session_memory_next_claimer(&shm, 0), busy.slot);
+	assert_true(reserve(&busy, 0, MIB));
+	give(&busy, MIB);
+	assert_int_equal(session_memory_next_claimer(&shm, 0), busy.slot);
+	(void) reserve(&busy, 0, 0);
+	assert_int_equal(session_memory_next_claimer(&shm, 0), MAX_SLOTS);
 }
 
 static void
@@ -400,6 +421,7 @@ main(void)
 		TEST(all_together_keep_to_the_limit),
 		TEST(nonsense_hurts_little),
 		TEST(waiters_are_served_in_order),
+		TEST(sums_skip_idle_connections),
 		TEST(stopped_backends_do_not_block_the_queue),
 		TEST(waiting_for_held_memory_ends),
 		TEST(tight_memory_is_not_yet_scarce),

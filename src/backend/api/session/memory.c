@@ -50,6 +50,34 @@ source_limit(const SessionMemory *memory)
 	return Max(memory->limit - memory->limit / HEADROOM_DIVISOR, memory->own_limit);
 }
 
+/* Idle connections have no bit, so they cost a sum nothing.  Set it before the fence there. */
+static void
+set_claimer(const SessionMemory *memory, bool is_claimer)
+{
+	_Atomic uint64_t *word = &memory->shm->claimers[memory->slot / 64];
+	uint64_t bit = UINT64_C(1) << memory->slot % 64;
+
+	if (is_claimer != ((LOAD(*word) & bit) != 0))
+		(void) (is_claimer ? atomic_fetch_or(word, bit) : atomic_fetch_and(word, ~bit));
+}
+
+static void
+show_claim(const SessionMemory *memory, uint64_t total)
+{
+	set_claimer(memory, total + memory->reserved + memory->wanted > 0);
+	STORE(memory->shm->claims[memory->slot].memory_taken, total);
+}
+
+uint32_t
+session_memory_next_claimer(const Shm *shm, uint32_t slot)
+{
+	/* A backend that has died may have left its bit. */
+	while ((slot = slot_next_among(shm->claimers, slot)) < MAX_SLOTS &&
+		   (LOAD(shm->live_slots[slot / 64]) >> slot % 64 & 1) == 0)
+		slot++;
+	return slot;
+}
+
 static void
 demand_add(Demand *demand, const SessionMemory *memory, uint32_t slot, bool is_queued,
 		   uint64_t now_ns)
@@ -92,8 +120,8 @@ sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of
 
 	*of_source = *of_all = (Demand){0};
 	atomic_thread_fence(memory_order_seq_cst);
-	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
-		 slot = slot_next_live(shm, slot + 1))
+	for (uint32_t slot = session_memory_next_claimer(shm, 0); slot < MAX_SLOTS;
+		 slot = session_memory_next_claimer(shm, slot + 1))
 	{
 		demand_add(of_all, memory, slot, LOAD(shm->claims[slot].is_eligible) != 0, now_ns);
 		if (LOAD(shm->claims[slot].source) == source)
@@ -110,14 +138,13 @@ sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of
 static bool
 claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 {
-	SlotClaim *own = &memory->shm->claims[memory->slot];
 	Demand of_source, of_all;
 
-	STORE(own->memory_taken, total);
+	show_claim(memory, total);
 	sum_claims(memory, UINT64_MAX, &of_source, &of_all);
 	if (of_source.taken > limits->of_source || of_all.taken > limits->of_all)
 	{
-		STORE(own->memory_taken, memory->claimed);
+		show_claim(memory, memory->claimed);
 		return false;
 	}
 	memory->claimed = total;
@@ -191,7 +218,7 @@ memory_give(MemoryBudget *budget, size_t bytes)
 	if (unlikely(memory->claimed > needed))
 	{
 		memory->claimed = needed;
-		STORE(memory->shm->claims[memory->slot].memory_taken, needed);
+		show_claim(memory, needed);
 	}
 }
 
@@ -269,6 +296,7 @@ memory_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
 		memory->wanted_since_ns = now_ns;
 	memory->reserved = held;
 	memory->wanted = wanted;
+	show_claim(memory, memory->claimed);
 	is_eligible = wanted > 0 && has_capacity(memory, &of_own, memory->own_limit, 50, now_ns);
 	STORE(own->reserved, held);
 	STORE(own->wanted_since_ns, memory->wanted_since_ns);
@@ -345,5 +373,5 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.limit = limit,
 		.own_limit = Min(limit, Max(share, largest_request)),
 	};
-	STORE(shm->claims[slot].memory_taken, 0);
+	show_claim(memory, 0);
 }

@@ -617,8 +617,8 @@ check_memory_holders(Session *session)
 	if (likely(!needs_more) ||
 		atomic_load_explicit(my_shm->memory_is_tight, memory_order_relaxed) == 0)
 		return;
-	for (uint32_t slot = slot_next_live(my_shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
-		 slot = slot_next_live(my_shm, slot + 1))
+	for (uint32_t slot = session_memory_next_claimer(my_shm, 0); slot < MAX_SLOTS;
+		 slot = session_memory_next_claimer(my_shm, slot + 1))
 		if (atomic_load_explicit(&my_shm->claims[slot].memory_taken, memory_order_relaxed) > 0)
 			(void) reachability_request(my_shm, slot, session->now_ns);
 }

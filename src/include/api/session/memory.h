@@ -3,7 +3,7 @@
  *	  A backend's share of --backend-memory.
  *
  * Each backend writes into its SlotClaim how much it has claimed, in chunks.  To claim more it
- * stores its new total, passes a fence, and adds up the totals of all live backends.  If the sum is
+ * stores its new total, passes a fence, and adds up those of all backends with a claim.  If the sum is
  * above the limit, it takes its claim back.  If two backends claim at once, at least one of them
  * sees the total of the other.  So the sum is above the limit only for the moment in which such
  * claims are checked.
@@ -76,6 +76,8 @@ extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, 
 extern uint64_t session_memory_before_read(SessionMemory *memory);
 /* True if most of all request memory is taken, or nearly all of this connection's share. */
 extern bool session_memory_is_scarce(const SessionMemory *memory);
+/* The first live slot from `slot` on that may have claimed or reserved memory, or MAX_SLOTS. */
+extern uint32_t session_memory_next_claimer(const Shm *shm, uint32_t slot);
 /* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */
 extern void session_memory_trim(uint64_t allowed);
 

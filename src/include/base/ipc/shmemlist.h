@@ -115,6 +115,8 @@ RUSD_REGION(token_uses, struct TokenUses, WRITE, "any", sizeof(struct TokenUses)
 RUSD_REGION(latches, Latch, WRITE, "any", slots * sizeof(Latch), "how each process is woken")
 RUSD_REGION(claims, SlotClaim, WRITE, "the process in the slot", slots * sizeof(SlotClaim),
 			"memory and turns that backends have taken")
+RUSD_REGION(claimers, _Atomic uint64_t, WRITE, "any backend", MARK_WORDS * sizeof(uint64_t),
+			"a bit for each slot that may have claimed or reserved memory")
 RUSD_REGION(memory_is_tight, _Atomic uint32_t, WRITE, "any backend", sizeof(uint32_t),
 			"a hint that most of --backend-memory is claimed")
 RUSD_REGION(reachability, struct ReachabilityCheck, WRITE, "postmaster, any backend",

@@ -191,8 +191,9 @@ refusals(void **state)
 }
 
 static bool
-is_nearly_used_up(MemoryBudget *memory)
+is_nearly_used_up(MemoryBudget *memory, NewWork work)
 {
+	(void) work;
 	(void) memory;
 	return true;
 }

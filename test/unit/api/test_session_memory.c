@@ -131,12 +131,42 @@ one_may_not_take_all(void **state)
 
 	(void) state;
 	assert_true(take(&one, MEMORY_FREE));
-	assert_true(take(&one, 16 * MIB));
+	assert_true(take(&one, 40 * MIB));
 	assert_false(take(&one, 1));
 	assert_int_equal(one.refused, 1);
 	give(&one, 1000);
 	assert_true(take(&one, 1000));
-	give(&one, 16 * MIB);
+	give(&one, 40 * MIB);
+}
+
+/* Returns how much all have claimed when this backend's new work is first refused. */
+static uint64_t
+fill_with(SessionMemory *memory, NewWork work)
+{
+	while (budget_admits(&memory->budget, work) && take(memory, MEMORY_CHUNK))
+		;
+	return claimed_by_all() / MIB;
+}
+
+/* [session-14] */
+static void
+long_lived_calls_are_refused_first(void **state)
+{
+	SessionMemory one = backend(0, 64 * MIB, MIB), same = backend(1, 64 * MIB, MIB);
+	SessionMemory other = backend(2, 64 * MIB, MIB), idle = backend(3, 64 * MIB, MIB);
+
+	(void) state;
+	atomic_store(&claims[same.slot].source, one.slot);
+	assert_int_equal(fill_with(&one, NEW_LONG_LIVED), 32);
+	assert_int_equal(fill_with(&one, NEW_KEEPALIVE), 35);
+	assert_int_equal(fill_with(&one, NEW_CALL), 37);
+	assert_int_equal(fill_with(&same, NEW_LONG_LIVED), 52);
+	assert_int_equal(fill_with(&same, NEW_KEEPALIVE), 54);
+	assert_int_equal(fill_with(&same, NEW_CALL), 56);
+	assert_int_equal(fill_with(&other, NEW_LONG_LIVED), 60);
+	assert_int_equal(fill_with(&other, NEW_KEEPALIVE), 62);
+	assert_int_equal(fill_with(&other, NEW_CALL), 64);
+	assert_true(budget_admits(&idle.budget, NEW_LONG_LIVED));
 }
 
 static void
@@ -166,16 +196,16 @@ requests_leave_the_reserve(void **state)
 	MemoryBudget *reserve = &one.reserve;
 
 	(void) state;
-	assert_true(take(&one, MEMORY_FREE) && take(&one, 16 * MIB));
+	assert_true(take(&one, MEMORY_FREE) && take(&one, 40 * MIB));
 	assert_false(take(&one, 1));
-	assert_true(reserve->take(reserve, 2 * MIB));
+	assert_true(reserve->take(reserve, 5 * MIB));
 	assert_int_equal(session_memory_left(&one), 0);
 	assert_false(reserve->take(reserve, 1));
-	reserve->give(reserve, 2 * MIB - 1);
+	reserve->give(reserve, 5 * MIB - 1);
 	assert_false(take(&one, 1));
 	reserve->give(reserve, 1);
-	assert_int_equal(session_memory_left(&one), 2 * MIB);
-	give(&one, MEMORY_FREE + 16 * MIB);
+	assert_int_equal(session_memory_left(&one), 5 * MIB);
+	give(&one, MEMORY_FREE + 40 * MIB);
 	atomic_store(&claims[PROC_ESSENTIAL_COUNT].memory_taken, 0);
 
 	assert_true(take(&large, MEMORY_FREE) && take(&large, 8 * MIB));
@@ -354,7 +384,7 @@ waiting_for_held_memory_ends(void **state)
 	SessionMemory one = backend(0, 64 * MIB, MIB);
 
 	(void) state;
-	assert_true(take(&one, 15 * MIB));
+	assert_true(take(&one, 39 * MIB));
 	assert_false(reserve(&one, 0, 3 * MIB));
 	now_ns += MEMORY_WAIT_NS;
 	assert_true(reserve(&one, 0, 3 * MIB));
@@ -368,10 +398,10 @@ tight_memory_is_not_yet_scarce(void **state)
 
 	(void) state;
 	session_memory_init(&memory, &shm, PROC_ESSENTIAL_COUNT, 64 * MIB, 0);
-	assert_true(memory.budget.take(&memory.budget, 12 * MIB));
+	assert_true(memory.budget.take(&memory.budget, 30 * MIB));
 	(void) session_memory_before_read(&memory);
 	assert_true(memory.gate.is_tight && !session_memory_is_scarce(&memory));
-	assert_true(memory.budget.take(&memory.budget, 2 * MIB));
+	assert_true(memory.budget.take(&memory.budget, 3 * MIB));
 	assert_true(session_memory_is_scarce(&memory));
 }
 
@@ -414,6 +444,7 @@ main(void)
 		TEST(what_is_taken_is_shown),
 		TEST(small_ones_need_nobody),
 		TEST(one_may_not_take_all),
+		TEST(long_lived_calls_are_refused_first),
 		TEST(one_source_leaves_an_eighth),
 		TEST(requests_leave_the_reserve),
 		TEST(spare_memory_leaves_room_for_requests),

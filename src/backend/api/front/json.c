@@ -397,7 +397,7 @@ json_call(Rpc *rpc, NetHttp *http)
 	if (method == NULL || !read_timeout(own, &timeout_ns) || !read_first(own, method))
 		return NULL;
 	own->asker.is_stream = method->messages != MESSAGES_UNARY;
-	call = budget_admits(rpc->budget) ? call_create(rpc) : NULL;
+	call = budget_admits(rpc->budget, method_work(method)) ? call_create(rpc) : NULL;
 	if (call == NULL)
 	{
 		json_fail(&own->asker, RESOURCE_EXHAUSTED, status_text(RUSD_MEMORY_EXCEEDED));

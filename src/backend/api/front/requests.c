@@ -192,7 +192,7 @@ grpc_message(RpcCall *call, bool half_closed)
 RpcCall *
 grpc_call(Rpc *rpc, NetCall *net)
 {
-	RpcCall *call = budget_admits(rpc->budget) ? call_create(rpc) : NULL;
+	RpcCall *call = budget_admits(rpc->budget, method_work(net->method)) ? call_create(rpc) : NULL;
 
 	net->user = call;
 	if (unlikely(call == NULL))

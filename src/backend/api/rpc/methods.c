@@ -89,12 +89,17 @@ method_find(const char *path)
 	return NULL;
 }
 
-static bool
-is_long_lived(const RpcMethod *method)
+NewWork
+method_work(const RpcMethod *method)
 {
+	if (method->number == METHOD_LEASE_KEEP_ALIVE)
+		return NEW_KEEPALIVE;
 	if (method->messages == MESSAGES_UNARY)
-		return method->number == METHOD_LOCK || method->number == METHOD_CAMPAIGN;
-	return method->number != METHOD_RANGE_STREAM;
+		return method->number == METHOD_LOCK || method->number == METHOD_CAMPAIGN ? NEW_LONG_LIVED
+																				  : NEW_CALL;
+	return method->number == METHOD_RANGE_STREAM || method->number == METHOD_SNAPSHOT
+			   ? NEW_CALL
+			   : NEW_LONG_LIVED;
 }
 
 /* Only the ports for clients have gRPC methods. */
@@ -106,7 +111,7 @@ rpc_find_method(void *arg, const char *path)
 
 	return (NetMethod){.method = method,
 					   .request_stream = method != NULL && method->messages == MESSAGES_BIDI_STREAM,
-					   .is_long_lived = method != NULL && is_long_lived(method)};
+					   .is_long_lived = method != NULL && method_work(method) != NEW_CALL};
 }
 
 /* Writes the path in quotes, as Go's %q does. */

@@ -15,8 +15,8 @@
 
 /* The backends of one source leave this fraction of the memory to others. */
 #define HEADROOM_DIVISOR 8
-/* A connection may take 25% of the memory, or 50% up to this size. */
-#define OWN_LIMIT_MIN (16 * 1024 * 1024)
+/* A connection's share is 25% of the memory, or 50% up to this size, which holds 5,000 watch streams. */
+#define SHARE_MIN (32 * 1024 * 1024)
 #define READ_MIN 1024
 /* A stream can begin with 20 bytes, and needs 2 kB until it is refused. */
 #define MEMORY_PER_BYTE 128
@@ -180,7 +180,7 @@ memory_take_spare(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
 	Limits limits = {
-		.own = memory->own_limit / 4 * 3, .of_source = UINT64_MAX, .of_all = memory->limit / 4};
+		.own = memory->share / 4 * 3, .of_source = UINT64_MAX, .of_all = memory->limit / 4};
 
 	return take_within(memory, bytes, &limits);
 }
@@ -222,15 +222,36 @@ memory_give(MemoryBudget *budget, size_t bytes)
 	}
 }
 
-/* A call that waits for a lock, and a stream of keepalives, need memory again and again. */
+/*
+ * [session-14] New work leaves these fractions of the connection's limit and of all memory free.
+ * Calls leave some because lock waiters and keep-alive streams need memory again and again.
+ */
+static const struct
+{
+	uint8_t own_divisor;
+	uint8_t shared_divisor; /* 0: none */
+} headroom[] = {[NEW_CALL] = {16, 0}, [NEW_KEEPALIVE] = {8, 32}, [NEW_LONG_LIVED] = {5, 16}};
+
 static bool
-memory_refuses_new(MemoryBudget *budget)
+memory_refuses_new(MemoryBudget *budget, NewWork work)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
-	bool is_tight = memory->used > MEMORY_FREE + memory->own_limit - memory->own_limit / 16;
+	bool refuses = memory->used >
+				   MEMORY_FREE + memory->own_limit - memory->own_limit / headroom[work].own_divisor;
 
-	memory->refused += is_tight;
-	return is_tight;
+	/* Without a claim, a connection takes nothing from others. */
+	if (unlikely(headroom[work].shared_divisor != 0) && !refuses && memory->claimed > 0 &&
+		LOAD(*memory->shm->memory_is_tight) != 0)
+	{
+		uint64_t spare = memory->limit / headroom[work].shared_divisor;
+		Demand of_source, of_all;
+
+		sum_claims(memory, UINT64_MAX, &of_source, &of_all);
+		refuses =
+			of_source.taken + spare > source_limit(memory) || of_all.taken + spare > memory->limit;
+	}
+	memory->refused += refuses;
+	return refuses;
 }
 
 static SessionMemory *
@@ -357,7 +378,7 @@ void
 session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 					uint64_t largest_request)
 {
-	uint64_t share = Max(limit / 4, Min(limit / 2, OWN_LIMIT_MIN));
+	uint64_t share = Max(Max(limit / 4, Min(limit / 2, SHARE_MIN)), largest_request);
 
 	*memory = (SessionMemory){
 		.budget = {.take = memory_take,
@@ -371,7 +392,8 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.shm = shm,
 		.slot = slot,
 		.limit = limit,
-		.own_limit = Min(limit, Max(share, largest_request)),
+		.share = Min(limit, share),
+		.own_limit = Min(limit, share + share / 4),
 	};
 	show_claim(memory, 0);
 }

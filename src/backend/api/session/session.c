@@ -192,7 +192,7 @@ set_up_session(Session *session)
 	session_memory_init(&session->memory, my_shm, my_slot, memory,
 						5 * (uint64_t) limits.message_max);
 	limits.gate = &session->memory.gate;
-	limits.calls_advised = (uint32_t) Min(session->memory.own_limit / SMALL_CALL_BYTES, INT32_MAX);
+	limits.calls_advised = (uint32_t) Min(session->memory.share / SMALL_CALL_BYTES, INT32_MAX);
 	session->pages.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = wait_for_page};
 	status = front_create(my_shm, my_slot, &session->pages.access, &session->memory.budget,

@@ -184,8 +184,9 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 	answer.id = wish.id;
 	wish.is_traced = stream->call->trace != NULL;
 	given = add_answer(stream, &answer);
-	status = budget_admits(stream->call->rpc->budget) ? watch_create(stream, &wish, given)
-													  : RUSD_MEMORY_EXCEEDED;
+	status = budget_admits(stream->call->rpc->budget, NEW_LONG_LIVED)
+				 ? watch_create(stream, &wish, given)
+				 : RUSD_MEMORY_EXCEEDED;
 	/* A cancellation would end a resumed watch for good, although memory may be short only now. */
 	if (status != RUSD_OK && wish.start > 0)
 	{

@@ -9,6 +9,8 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "base/utils/arena.h"
+
 typedef enum MethodNumber
 {
 #define RUSD_METHOD(symbol, service, method, messages, request, handler, rights, audit)            \
@@ -37,6 +39,8 @@ typedef struct RpcMethod
 /* ---- methods.c ---- */
 /* `path` is "/service/method".  Returns NULL if there is no such method. */
 extern const RpcMethod *method_find(const char *path);
+/* How early its calls are refused when memory runs out. */
+extern NewWork method_work(const RpcMethod *method);
 
 /* ---- methods.c ---- */
 typedef enum Rights

@@ -13,10 +13,9 @@
  * So most connections never add up the totals.
  *
  * What keeps a connection alive, such as the frames of HTTP/2, may exceed each limit by an eighth.
- * So a connection whose requests have used up the memory goes on.  New calls and watches leave the last
- * sixteenth of a backend's limit to those that run.
+ * So a connection whose requests have used up the memory goes on.
  *
- * One backend may take at most a quarter of --backend-memory, but always enough for one request.
+ * [session-3] states how much one backend may take, which is always enough for one request.
  * All backends of one source (SlotClaim) leave an eighth.  So a client cannot starve the others with requests that it
  * never completes, unless it has several addresses or certificates.  A broken or hostile
  * backend may write any total, so no total counts for more than the most that one backend may take.
@@ -56,8 +55,9 @@ typedef struct SessionMemory
 	NetGate gate;
 	Shm *shm;
 	uint32_t slot;
-	uint64_t limit; /* the most bytes for all backends together */
-	uint64_t own_limit;
+	uint64_t limit;     /* the most bytes for all backends together */
+	uint64_t share;     /* what long-lived calls may fill */
+	uint64_t own_limit; /* 25% more, so that other calls still fit */
 	uint64_t used;
 	uint64_t claimed; /* reserved bytes beyond MEMORY_FREE, as in SlotClaim.memory_taken */
 	uint64_t refused;

@@ -18,6 +18,14 @@
 #define UTILS_ARENA_H
 
 typedef struct MemoryBudget MemoryBudget;
+
+/* As memory runs out, the last of these is refused first. */
+typedef enum NewWork
+{
+	NEW_CALL,
+	NEW_KEEPALIVE,  /* a stream of lease renewals */
+	NEW_LONG_LIVED, /* any other call or watch that holds its memory until the client ends it */
+} NewWork;
 struct MemoryBudget
 {
 	/* take() returns false if the budget is used up.  give() never fails. */
@@ -28,8 +36,8 @@ struct MemoryBudget
 	 * end without.  NULL: there is no such reserve.
 	 */
 	MemoryBudget *reserve;
-	/* Is so little left that it is needed for what has begun already?  NULL: never. */
-	bool (*refuses_new)(MemoryBudget *budget);
+	/* Is so little left that more urgent work needs it?  NULL: never. */
+	bool (*refuses_new)(MemoryBudget *budget, NewWork work);
 	/* Like take(), but only while memory is plentiful.  NULL: there is never any to spare. */
 	bool (*take_spare)(MemoryBudget *budget, size_t bytes);
 	/* Like take(), but a failure is not counted as a refusal.  NULL: take() counts none. */
@@ -65,9 +73,9 @@ budget_has_space(MemoryBudget *budget, size_t bytes)
 
 /* Whoever is about to begin something new for a client asks this first. */
 static inline bool
-budget_admits(MemoryBudget *budget)
+budget_admits(MemoryBudget *budget, NewWork work)
 {
-	return budget->refuses_new == NULL || !budget->refuses_new(budget);
+	return budget->refuses_new == NULL || !budget->refuses_new(budget, work);
 }
 
 typedef struct ArenaChunk ArenaChunk;

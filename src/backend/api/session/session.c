@@ -49,8 +49,8 @@
 #define WRITES_A_TURN 16
 /* raft wakes all backends when this member is ready.  They also look by themselves. */
 #define READY_POLL_MS 1000
-/* While memory is scarce, a connection with this many writes in flight is not read. */
-#define TIGHT_PROPOSALS 8
+/* While memory is scarce, a connection is not read if this many calls wait for the cluster. */
+#define TIGHT_CALLS 8
 /* A waiting get takes 2.5 kB, and a small transaction twice that.  The rest is for responses. */
 #define SMALL_CALL_BYTES (6 * 1024)
 #define LINGER_MS 500
@@ -646,16 +646,17 @@ tend_memory(Session *session)
 
 /*
  * Stream windows cannot hold back a flood of small writes, so TCP does.  This cannot deadlock,
- * because proposals complete without input from the client.
+ * because what waits for a leader or a commit ends without input from the client.
  */
 static bool
 waits_for_writes(Session *session)
 {
-	if (likely(!session->memory.gate.is_tight) || session->rpc->proposals < TIGHT_PROPOSALS)
+	uint32_t waiting = session->memory.gate.is_tight ? front_awaiting_cluster(session->rpc) : 0;
+
+	if (likely(waiting < TIGHT_CALLS))
 		return false;
 	/* If most calls wait for their responses, only the client's window updates free memory. */
-	if (responses_due(session->rpc) == UINT64_MAX &&
-		session->rpc->proposals < session->rpc->live_count / 2)
+	if (responses_due(session->rpc) == UINT64_MAX && waiting < session->rpc->live_count / 2)
 		return false;
 	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
 	(void) session_memory_before_read(&session->memory);

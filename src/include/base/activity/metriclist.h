@@ -48,7 +48,7 @@ RUSD_COUNTER(RECEIVED_BYTES, "etcd_network_client_grpc_received_bytes_total", ""
 RUSD_COUNTER(SENT_BYTES, "etcd_network_client_grpc_sent_bytes_total", "",
 			 "The total number of bytes sent to grpc clients.")
 RUSD_COUNTER(SNAPSHOTS_ENDED, "rusd_snapshots_ended_total", "",
-			 "Reads canceled to reclaim the pages that they pinned.")
+			 "Responses canceled to free their snapshots, or after a compaction.")
 RUSD_COUNTER(MEMORY_WAITS, "rusd_memory_waits_total", "",
 			 "Requests delayed until --backend-memory was available.")
 RUSD_COUNTER(MEMORY_REFUSED, "rusd_memory_refused_total", "",

@@ -349,6 +349,30 @@ waiters_are_served_in_order(void **state)
 	assert_true(woken[b.slot]);
 }
 
+/* [session-2] */
+static void
+connections_borrow_request_memory(void **state)
+{
+	SessionMemory one = backend(0, 64 * MIB, 64 * MIB);
+
+	(void) state;
+	shm.layout = (ShmLayout){
+		.backend_memory = 64 * MIB, .own_slots = 100, .slot_loan = MIB, .request_loan = 24 * MIB};
+	atomic_store(&requests.slots_live, 100);
+	assert_true(take(&one, MEMORY_FREE) && take(&one, 64 * MIB));
+	assert_false(session_memory_is_overdrawn(&shm));
+	atomic_store(&requests.slots_live, 110);
+	assert_true(session_memory_is_overdrawn(&shm));
+	give(&one, 64 * MIB);
+	assert_true(take(&one, 54 * MIB));
+	assert_false(take(&one, 1) || session_memory_is_overdrawn(&shm));
+	give(&one, 54 * MIB);
+	atomic_store(&requests.slots_live, 1000);
+	assert_true(take(&one, 40 * MIB));
+	assert_false(take(&one, 1));
+	atomic_store(&requests.slots_live, 0);
+}
+
 static void
 sums_skip_idle_connections(void **state)
 {
@@ -452,6 +476,7 @@ main(void)
 		TEST(all_together_keep_to_the_limit),
 		TEST(nonsense_hurts_little),
 		TEST(waiters_are_served_in_order),
+		TEST(connections_borrow_request_memory),
 		TEST(sums_skip_idle_connections),
 		TEST(stopped_backends_do_not_block_the_queue),
 		TEST(waiting_for_held_memory_ends),

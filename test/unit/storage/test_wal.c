@@ -534,6 +534,25 @@ only_buffers_in_flight_keep_their_memory(void **state)
 	assert_true(f->appender.position > 10 * RING_BYTES);
 }
 
+static void
+a_raised_ring_is_released_under_load(void **state)
+{
+	Fixture *f = *state;
+
+	f->shm->layout.wal_kept_bytes = RING_BYTES / 8;
+	while (f->appender.position < 3 * RING_BYTES)
+	{
+		for (int i = 0; i < 20; i++)
+		{
+			assert_int_equal(append(f, 60000), RUSD_OK);
+			settle(f);
+			atomic_store(&f->shm->positions->applied_position, f->appender.position);
+		}
+		wal_release_buffers(&f->appender, f->disk->now_ns += 1000000000);
+		assert_in_range(resident_bytes(f->shm), RING_BYTES / 16, RING_BYTES / 8 + RING_BYTES / 16);
+	}
+}
+
 int
 main(void)
 {
@@ -554,6 +573,8 @@ main(void)
 		WAL_TEST(failed_sync_stops),
 		WAL_TEST(a_reader_does_not_skip_released_entries),
 		cmocka_unit_test_setup_teardown(only_buffers_in_flight_keep_their_memory, set_up_ring,
+										tear_down),
+		cmocka_unit_test_setup_teardown(a_raised_ring_is_released_under_load, set_up_ring,
 										tear_down),
 		WAL_TEST(the_applier_peeks_up_to_its_limit_or_the_end_of_the_segment),
 		WAL_TEST(a_reader_goes_on_behind_what_may_be_overwritten),

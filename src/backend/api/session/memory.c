@@ -45,9 +45,26 @@ typedef struct Demand
 } Demand;
 
 static uint64_t
+lent_to_slots(const Shm *shm)
+{
+	const ShmLayout *layout = &shm->layout;
+	uint32_t live = LOAD(shm->requests->slots_live);
+
+	return Min((live - Min(live, layout->own_slots)) * layout->slot_loan, layout->request_loan);
+}
+
+static uint64_t
+total_limit(const SessionMemory *memory)
+{
+	return memory->limit - lent_to_slots(memory->shm);
+}
+
+static uint64_t
 source_limit(const SessionMemory *memory)
 {
-	return Max(memory->limit - memory->limit / HEADROOM_DIVISOR, memory->own_limit);
+	uint64_t limit = total_limit(memory);
+
+	return Max(limit - limit / HEADROOM_DIVISOR, memory->own_limit);
 }
 
 /* Idle connections have no bit, so they cost a sum nothing.  Set it before the fence there. */
@@ -127,7 +144,7 @@ sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of
 		if (LOAD(shm->claims[slot].source) == source)
 			demand_add(of_source, memory, slot, true, now_ns);
 	}
-	is_tight = is_mostly_taken(of_all->taken, memory->limit);
+	is_tight = is_mostly_taken(of_all->taken, total_limit(memory));
 	if (LOAD(*shm->memory_is_tight) != is_tight)
 		STORE(*shm->memory_is_tight, is_tight);
 }
@@ -180,7 +197,7 @@ memory_take_spare(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
 	Limits limits = {
-		.own = memory->share / 4 * 3, .of_source = UINT64_MAX, .of_all = memory->limit / 4};
+		.own = memory->share / 4 * 3, .of_source = UINT64_MAX, .of_all = total_limit(memory) / 4};
 
 	return take_within(memory, bytes, &limits);
 }
@@ -190,7 +207,7 @@ memory_try_take(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
 	Limits limits = {
-		.own = memory->own_limit, .of_source = source_limit(memory), .of_all = memory->limit};
+		.own = memory->own_limit, .of_source = source_limit(memory), .of_all = total_limit(memory)};
 
 	return take_within(memory, bytes, &limits);
 }
@@ -247,8 +264,8 @@ memory_refuses_new(MemoryBudget *budget, NewWork work)
 		Demand of_source, of_all;
 
 		sum_claims(memory, UINT64_MAX, &of_source, &of_all);
-		refuses =
-			of_source.taken + spare > source_limit(memory) || of_all.taken + spare > memory->limit;
+		refuses = of_source.taken + spare > source_limit(memory) ||
+				  of_all.taken + spare > total_limit(memory);
 	}
 	memory->refused += refuses;
 	return refuses;
@@ -266,7 +283,7 @@ memory_take_reserve(MemoryBudget *budget, size_t bytes)
 	SessionMemory *memory = memory_of_reserve(budget);
 	Limits limits = {.own = memory->own_limit + MEMORY_RESERVE(memory->own_limit),
 					 .of_source = UINT64_MAX,
-					 .of_all = memory->limit + MEMORY_RESERVE(memory->limit)};
+					 .of_all = total_limit(memory) + MEMORY_RESERVE(memory->limit)};
 
 	return take_within(memory, bytes, &limits);
 }
@@ -329,7 +346,7 @@ memory_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
 
 	sum_claims(memory, now_ns, &of_source, &of_all);
 	is_eligible = is_eligible && has_capacity(memory, &of_source, source_limit(memory), 50, now_ns);
-	is_granted = is_eligible && has_capacity(memory, &of_all, memory->limit, 75, now_ns);
+	is_granted = is_eligible && has_capacity(memory, &of_all, total_limit(memory), 75, now_ns);
 	STORE(own->is_eligible, is_eligible);
 	if (is_granted)
 	{
@@ -372,6 +389,19 @@ session_memory_is_scarce(const SessionMemory *memory)
 {
 	return LOAD(*memory->shm->memory_is_tight) != 0 ||
 		   memory->claimed > memory->own_limit / 16 * 13;
+}
+
+bool
+session_memory_is_overdrawn(const Shm *shm)
+{
+	uint64_t limit = shm->layout.backend_memory, taken = lent_to_slots(shm);
+
+	if (likely(taken == 0))
+		return false;
+	for (uint32_t slot = session_memory_next_claimer(shm, 0); slot < MAX_SLOTS;
+		 slot = session_memory_next_claimer(shm, slot + 1))
+		taken += Min(LOAD(shm->claims[slot].memory_taken), limit);
+	return taken > limit;
 }
 
 void

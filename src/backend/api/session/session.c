@@ -188,9 +188,7 @@ set_up_session(Session *session)
 
 	if (my_listener == LISTENER_METRICS)
 		memory += MEMORY_FOR_METRICS;
-	/* Enough for a request as JSON, as protobuf, decoded and as a proposal. */
-	session_memory_init(&session->memory, my_shm, my_slot, memory,
-						5 * (uint64_t) limits.message_max);
+	session_memory_init(&session->memory, my_shm, my_slot, memory, session_largest_request());
 	limits.gate = &session->memory.gate;
 	limits.calls_advised = (uint32_t) Min(session->memory.share / SMALL_CALL_BYTES, INT32_MAX);
 	session->pages.access =
@@ -247,6 +245,19 @@ await_member(Session *session)
 	return RUSD_AGAIN;
 }
 
+/* [session-2] A connection that borrows request memory waits until requests have left it free. */
+static Status
+await_memory(Session *session)
+{
+	if (my_listener != LISTENER_CLIENT || !session_memory_is_overdrawn(my_shm))
+		return RUSD_OK;
+	if (session->now_ns >= session->handshake_deadline_ns)
+		return RUSD_MEMORY_EXCEEDED;
+	session->wanted = WAIT_CLOSED;
+	session->due_ns = session->now_ns + MEMORY_POLL_NS;
+	return RUSD_AGAIN;
+}
+
 /* Advances the phases before SESSION_SERVES.  Returns RUSD_AGAIN to wait. */
 static Status
 open_connection(Session *session)
@@ -267,8 +278,10 @@ open_connection(Session *session)
 	status = await_member(session);
 	if (status != RUSD_OK)
 		return status;
-	status = set_up_session(session);
-	if (status != RUSD_OK)
+	status = await_memory(session);
+	if (status == RUSD_OK)
+		status = set_up_session(session);
+	if (status != RUSD_OK && status != RUSD_AGAIN)
 		log_warn("could not serve a connection", LOG_TEXT("remote-addr", session->from->peer),
 				 LOG_TEXT("error", status_text(status)));
 	return status;

@@ -322,15 +322,15 @@ sizing_backends(ShmLayout *layout, const BackendLimits *limits)
 	return (uint32_t) slots;
 }
 
-/* A JSON request takes over four times its payload, and must fit beside other requests. */
+/* Returns the flag, or its default raised to `least`. */
 static uint64_t
-backend_memory(void)
+backend_memory(uint64_t least)
 {
 	uint64_t bytes = (uint64_t) config.backend_memory;
 
 	if (config_is_set("backend-memory"))
 		return bytes;
-	return Max(Min(bytes, sizing_memory() / 8), 8 * (uint64_t) config_message_max());
+	return Max(Min(bytes, sizing_memory() / 8), least);
 }
 
 static uint64_t
@@ -366,13 +366,14 @@ bound_bytes(const ShmLayout *layout)
 		   (*config.listen_metrics_urls != '\0' ? MEMORY_FOR_METRICS : 0) +
 		   backends * memory_costs().backend +
 		   2 * Max(layout->retained_bytes, backends * TABLES_LEAST) +
-		   WITH_RESERVES(layout->connection_limit) * connection_bytes();
+		   WITH_RESERVES(layout->connection_limit) * connection_bytes() - layout->request_loan;
 }
 
 uint64_t
 sizing_unused_frames(const ShmLayout *layout, uint64_t slots_in_use)
 {
-	uint64_t slots = WITH_RESERVES(layout->connection_limit);
+	uint64_t slots =
+		layout->request_loan > 0 ? layout->own_slots : WITH_RESERVES(layout->connection_limit);
 	uint64_t unused = (slots - Min(slots, slots_in_use)) * connection_bytes();
 	/* Flags can promise memory that does not exist. */
 	uint64_t excess = Max(bound_bytes(layout), sizing_memory()) - sizing_memory();
@@ -387,6 +388,45 @@ loan_frames_max(const ShmLayout *layout)
 	uint64_t useful = Min(data_bytes_most() / PAGE_BYTES, layout->frame_count) / 2;
 
 	return sizing_buffers_are_explicit() ? 0 : useful - Min(useful, layout->buffer_count);
+}
+
+/* Lowers limits->connections to `least`, or until the bound is within `memory`.  Returns the slots. */
+static uint32_t
+fit_connections(ShmLayout *layout, BackendLimits *limits, uint64_t least, uint64_t memory)
+{
+	for (;; limits->connections--)
+	{
+		uint32_t slots;
+
+		limits->isolates = config.max_dedicated_backends >= (int64_t) limits->connections;
+		slots = sizing_backends(layout, limits);
+		if (limits->connections <= least || bound_bytes(layout) <= memory)
+			return slots;
+	}
+}
+
+/*
+ * Further connections share the request memory that a raised --max-request-bytes has added, as long
+ * as one largest request still fits.  The bound stays the same.
+ */
+static uint32_t
+share_request_memory(ShmLayout *layout, BackendLimits *limits)
+{
+	uint64_t shared = layout->backend_memory - backend_memory(session_largest_request());
+	uint64_t bound = bound_bytes(layout), own = limits->connections;
+	uint32_t slots;
+
+	layout->own_slots = WITH_RESERVES(layout->connection_limit);
+	limits->connections = (uint64_t) config.max_connections;
+	slots = fit_connections(layout, limits, own, bound + shared);
+	if (WITH_RESERVES(layout->connection_limit) > layout->own_slots && bound_bytes(layout) > bound)
+	{
+		layout->request_loan = bound_bytes(layout) - bound;
+		layout->slot_loan =
+			layout->request_loan / (WITH_RESERVES(layout->connection_limit) - layout->own_slots) +
+			1;
+	}
+	return slots;
 }
 
 /* Applies the flags, or defaults that fit into memory.  Returns the number of backend slots. */
@@ -412,13 +452,11 @@ sizing_connections(ShmLayout *layout)
 
 		limits.dedicated = Min(Max(affordable, DEDICATED_MIN), DEDICATED_MAX);
 	}
-	for (;; limits.connections--)
-	{
-		limits.isolates = config.max_dedicated_backends >= (int64_t) limits.connections;
-		slots = sizing_backends(layout, &limits);
-		if (is_explicit || limits.connections <= CONNECTIONS_MIN || bound_bytes(layout) <= memory)
-			break;
-	}
+	slots = fit_connections(layout, &limits, is_explicit ? limits.connections : CONNECTIONS_MIN,
+							memory);
+	if (limits.connections < (uint64_t) config.max_connections &&
+		layout->backend_memory > backend_memory(session_largest_request()))
+		slots = share_request_memory(layout, &limits);
 	if (layout->connection_limit < config.max_connections)
 		log_at(is_explicit ? LOG_WARN : LOG_INFO,
 			   "--max-connections is lowered to fit system limits",
@@ -448,7 +486,10 @@ sizing_layout(ShmLayout *layout)
 	layout->is_locked = config.memory_mlock;
 	layout->retained_bytes = sizing_memory() / RETAINED_DIVISOR;
 	layout->wal_buffer_bytes = wal_buffer_bytes();
-	layout->backend_memory = backend_memory();
+	layout->wal_kept_bytes = config_is_set("wal-buffers") ? 0 : (uint64_t) config.wal_buffers;
+	/* The largest request must fit next to others. */
+	layout->backend_memory = backend_memory(8 * (uint64_t) config_message_max());
+	layout->request_loan = layout->slot_loan = 0;
 	layout->link_slots = LINK_SLOTS;
 	layout->compare_slots = compare_is_wanted() ? 1 : 0;
 	layout->archiver_slots = config_archives() || config.snap_db_interval > 0 ? 1 : 0;

@@ -435,6 +435,7 @@ wal_release_buffers(WalAppender *appender, uint64_t now_ns)
 {
 	uint64_t size = appender->shm->layout.wal_buffer_bytes, page = shm_machine_page();
 	uint64_t growth = appender->position - appender->release_position;
+	uint64_t kept = appender->shm->layout.wal_kept_bytes;
 	uint64_t used_end = appender->position, end;
 
 	if (now_ns - appender->release_ns < RELEASE_INTERVAL_NS)
@@ -447,9 +448,13 @@ wal_release_buffers(WalAppender *appender, uint64_t now_ns)
 	/* Newer WAL has taken the buffers of the positions that are a whole ring behind. */
 	appender->released = Max(appender->released + size, AlignUp(used_end, page)) - size;
 	end = reusable_end(appender) / page * page;
-	if (growth > RELEASE_BYTES_MAX || end < appender->released + size / RELEASE_MIN_DIVISOR)
+	/* What a raised --max-request-bytes adds to the ring is only for requests in flight. */
+	if (kept > 0 && end > appender->released + kept)
+		end -= kept;
+	else if (growth > RELEASE_BYTES_MAX || end < appender->released + size / RELEASE_MIN_DIVISOR)
 		return;
-	end = Min(end, appender->released + RELEASE_BYTES_MAX);
+	else
+		end = Min(end, appender->released + RELEASE_BYTES_MAX);
 	shm_wal_buffers_empty(appender->shm, appender->released, end - appender->released);
 	appender->released = end;
 }

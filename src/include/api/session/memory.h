@@ -31,6 +31,7 @@
 #define SESSION_MEMORY_H
 
 #include "base/ipc/shmem.h"
+#include "base/utils/config.h"
 #include "network/net/net.h"
 
 #define MEMORY_CHUNK (32 * 1024)
@@ -55,7 +56,7 @@ typedef struct SessionMemory
 	NetGate gate;
 	Shm *shm;
 	uint32_t slot;
-	uint64_t limit;     /* the most bytes for all backends together */
+	uint64_t limit;     /* for all backends together, before ShmLayout.request_loan */
 	uint64_t share;     /* what long-lived calls may fill */
 	uint64_t own_limit; /* 25% more, so that other calls still fit */
 	uint64_t used;
@@ -65,6 +66,13 @@ typedef struct SessionMemory
 	uint64_t wanted;
 	uint64_t wanted_since_ns;
 } SessionMemory;
+
+/* The memory for one request as JSON, as protobuf, decoded and as a proposal. */
+static inline uint64_t
+session_largest_request(void)
+{
+	return 5 * (uint64_t) config_message_max();
+}
 
 /*
  * `limit` is how much all backends together may claim.  This backend alone may claim at least
@@ -76,6 +84,8 @@ extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, 
 extern uint64_t session_memory_before_read(SessionMemory *memory);
 /* True if most of all request memory is taken, or nearly all of this connection's share. */
 extern bool session_memory_is_scarce(const SessionMemory *memory);
+/* Do requests still hold memory that the live connections have borrowed? */
+extern bool session_memory_is_overdrawn(const Shm *shm);
 /* The first live slot from `slot` on that may have claimed or reserved memory, or MAX_SLOTS. */
 extern uint32_t session_memory_next_claimer(const Shm *shm, uint32_t slot);
 /* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */

@@ -77,10 +77,19 @@ typedef struct ShmLayout
 	/* The system's limit on processes, which counts threads, has room for a thread in each backend. */
 	bool threads_are_spare;
 	uint64_t backend_memory; /* --backend-memory, or its default for this node */
+	/*
+	 * Each live slot beyond own_slots takes slot_loan bytes of backend_memory, up to request_loan in
+	 * all.  A raised --max-request-bytes then leaves memory for connections until it is needed.
+	 */
+	uint32_t own_slots;
+	uint64_t slot_loan;
+	uint64_t request_loan;
 	/* All backends together may retain this much of page tables, and as much of free heap. */
 	uint64_t retained_bytes;
 	/* A power of two, and a multiple of the machine's page size. */
 	uint64_t wal_buffer_bytes;
+	/* Under load, at most so much of them keeps its memory once it is reusable.  0: all does. */
+	uint64_t wal_kept_bytes;
 	uint64_t wal_segment_bytes; /* a power of two */
 	/*
 	 * A batch of the log may take three quarters of a segment, and not only one.  Only if older

@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import collections
 import json
+import math
 import os
 import random
 import shutil
@@ -29,7 +30,9 @@ from scenarios import Environment, Program, draw
 
 FACTOR = 2
 NOISE = 0.5                     # seconds that a step may take in addition, besides one commit
+WAIT_NOISE = 1                  # the same for the longest wait, which varies more
 RUNS, RUNS_FOR_TIME = 2, 3      # that must all have a finding
+ABOUT_TIME = {"time", "wait", "rate", "session"}        # the findings that a busy machine can cause
 PASSED = "passed"               # a file in the directory of a seed
 
 Result = dict[str, Any]
@@ -48,10 +51,32 @@ def failed(result: Result, operation: str) -> int:
     return sum(result["failures"].get(operation, {}).values())
 
 
+def slowest_call(result: Result) -> float:
+    return max((seconds for name, seconds in result["waits"].items() if name != "silence"), default=0)
+
+
 def described(result: Result) -> str:
     return ", ".join([*("%s %.1f s" % step for step in result["seconds"].items()),
+                      *(["%d calls" % sum(result["calls"].values())] if result["calls"] else []),
+                      "slowest call %.1f s" % slowest_call(result), "silence %.1f s" % result["waits"].get("silence", 0),
                       *("%d x %s failed" % (failed(result, operation), operation) for operation in result["failures"]),
-                      *("%s: %d" % (name, result[name]) for name in ("oom_kills", "exits") if result[name])])
+                      *("%s: %d" % (name, result[name]) for name in ("lost_sessions", "oom_kills", "exits") if result[name])])
+
+
+def starvation(ours: Result, etcd: Result, environment: Environment) -> dict[tuple[str, str], str]:
+    found = {}
+    if ours["lost_sessions"] > FACTOR * etcd["lost_sessions"]:
+        found["session", ""] = "%d sessions were lost, with etcd %d" % (ours["lost_sessions"], etcd["lost_sessions"])
+    for name, seconds in ours["waits"].items():
+        theirs = etcd["waits"].get(name, 0)
+        if seconds > FACTOR * theirs + WAIT_NOISE + environment.commit_seconds:
+            found["wait", name] = "the longest %s took %.1f s, with etcd %.1f s" % (name, seconds, theirs)
+    return found
+
+
+def is_slower(ours: Result, etcd: Result, program: Program) -> bool:
+    """The servers may divide their capacity differently, so every operation must be slower.  A worker may miss its last call."""
+    return all(FACTOR * (ours["calls"].get(kind, 0) + workers) < etcd["calls"].get(kind, 0) for kind, workers in zip(program.kinds, program.workers))
 
 
 def findings(ours: Result, etcd: Result, environment: Environment, program: Program) -> dict[tuple[str, str], str]:
@@ -64,16 +89,25 @@ def findings(ours: Result, etcd: Result, environment: Environment, program: Prog
         if failed(ours, operation) > FACTOR * failed(etcd, operation):
             texts = "; ".join("%d x %s" % (count, text) for text, count in collections.Counter(errors).most_common(3))
             found["error", operation] = "%s failed %d times, with etcd %d times: %s" % (operation, failed(ours, operation), failed(etcd, operation), texts)
-    # Failures shorten a run.  For the time to connect after a client has vanished, trial.py has a deadline instead.
+    if program.seconds and "requests" in ours["seconds"] and is_slower(ours, etcd, program):
+        found["rate", ""] = "calls that succeeded: %s, with etcd %s" % (ours["calls"], etcd["calls"])
+    # Failures shorten a burst, but sustained load continues.
+    if program.seconds or not etcd["failures"]:
+        found.update(starvation(ours, etcd, environment))
+    # For the time to connect after a client has vanished, trial.py has a deadline instead.
     for step, seconds in ours["seconds"].items() if not etcd["failures"] else ():
+        if step == "requests" and program.seconds:
+            continue
         if seconds > FACTOR * etcd["seconds"].get(step, 0) + NOISE + environment.commit_seconds and not (step == "connect" and program.vanish):
             found["time", step] = "%s took %.1f s, with etcd %.1f s" % (step, seconds, etcd["seconds"][step])
     return found
 
 
 def possible_findings(ours: Result, seed: int) -> set[tuple[str, str]]:
-    ideal = {"seconds": dict.fromkeys(["requests", *ours["seconds"]], 0), "failures": {}, "oom_kills": 0, "exits": 0}
-    return set(findings(ours, ideal, *draw(seed)))
+    environment, program = draw(seed)
+    ideal = {"seconds": dict.fromkeys(["requests", *ours["seconds"]], 0), "failures": {}, "waits": {},
+             "calls": dict.fromkeys(program.kinds, math.inf), "lost_sessions": 0, "oom_kills": 0, "exits": 0}
+    return set(findings(ours, ideal, environment, program))
 
 
 def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directory: Path, report: list[str]) -> list[str]:
@@ -91,7 +125,7 @@ def confirmed_findings(servers: dict[str, str], traffic: str, seed: int, directo
         if number == 1:
             repeated = set(found)
         repeated &= set(found)
-        if not repeated or (number == RUNS and any(kind != "time" for kind, _ in repeated)):
+        if not repeated or (number == RUNS and any(kind not in ABOUT_TIME for kind, _ in repeated)):
             break
     return [found[key] for key in sorted(repeated)]
 

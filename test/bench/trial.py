@@ -26,6 +26,7 @@ MIB = 1 << 20
 LOWERED_FROM = 4096 * MIB
 CLIENT, VANISHING_CLIENT = "203.0.113.1", "203.0.113.2"
 REQUEST_TIMEOUT = 10            # seconds; slow commits extend it
+SESSION_TTL = 3                 # seconds, so that a session can expire within a run; slow commits extend it
 # A server cannot tell a dead client from an outage at once, so the replacement may have to wait for its connections.
 REPLACEMENT_DEADLINE = 100
 
@@ -57,13 +58,13 @@ class Traffic:
 
     def __init__(self, path: str, settings: dict[str, Any]) -> None:
         self.path, self.settings = path, settings
-        self.seconds, self.failures = {}, {}
+        self.seconds, self.failures, self.latest = {}, {}, {}
 
     def command(self, mode: str, source: str) -> list[str]:
         return [self.path, mode, json.dumps({**self.settings, "Source": source})]
 
     def run(self, mode: str) -> None:
-        result = json.loads(subprocess.check_output(self.command(mode, CLIENT), timeout=2 * REPLACEMENT_DEADLINE))
+        result = self.latest = json.loads(subprocess.check_output(self.command(mode, CLIENT), timeout=2 * REPLACEMENT_DEADLINE))
         self.seconds.update(result["seconds"])
         self.failures.update(result["failures"])
 
@@ -75,8 +76,15 @@ class Traffic:
             client.kill()
 
 
-def prepare(bed: Testbed, traffic: Traffic, environment: Environment, real_syncs: bool) -> None:
-    """Creates the keys and users, and then slows the disks and links."""
+def limit_link(host: Host, mbit: int) -> None:
+    """The queue is long, because retransmission timeouts would add random waits."""
+    shape = ["root", "tbf", "rate", "%dmbit" % mbit, "burst", "32k", "latency", "2s"]
+    subprocess.run(["tc", "qdisc", "add", "dev", host.name, *shape], check=True)
+    host.inside(subprocess.run, ["tc", "qdisc", "add", "dev", "clients", *shape], check=True)
+
+
+def prepare(bed: Testbed, traffic: Traffic, environment: Environment, real_syncs: bool) -> Host:
+    """Creates the keys and users, and then slows the disks and peer links.  Returns the member that takes the load."""
     ip(*("address add %s/32 dev lo" % address for address in (CLIENT, VANISHING_CLIENT)))
     for host in bed.hosts:
         host.inside(ip, "route add default via " + host.gateway)
@@ -89,12 +97,18 @@ def prepare(bed: Testbed, traffic: Traffic, environment: Environment, real_syncs
     for host in bed.hosts:
         host.disk.delay = environment.sync_ms / 1000
         bed.wan.impair(host.address, delay=environment.rtt_ms / 2000)
+    return endpoint
 
 
 def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: Program, cutoff: float) -> None:
-    prepare(bed, traffic, environment, real_syncs=program.fill > 0)         # dirty pages count toward the memory limit
+    # Dirty pages count toward the memory limit.
+    endpoint = prepare(bed, traffic, environment, real_syncs=program.fill > 0 or "bulk" in program.background)
     if traffic.failures:
         return
+    if program.link:
+        limit_link(endpoint, program.link)
+    traffic.settings["TTL"] = round(SESSION_TTL + program.pause + 2 * environment.commit_seconds)
+    traffic.settings["RequestTimeout"] += program.pause
     if program.vanish:
         traffic.vanish()
         traffic.settings.update(ConnectDeadline=REPLACEMENT_DEADLINE)
@@ -120,8 +134,8 @@ def main(server: str, client: str, seed: str, directory: str, cutoff: str) -> No
         finally:
             for host in bed.hosts:
                 host.disk.delay = 0
-        result = {"seconds": traffic.seconds, "failures": traffic.failures, "oom_kills": sum(group.oom_kills() for group in groups),
-                  "exits": len(bed.hosts) - len(bed.running())}
+        result = {**traffic.latest, "seconds": traffic.seconds, "failures": traffic.failures,
+                  "oom_kills": sum(group.oom_kills() for group in groups), "exits": len(bed.hosts) - len(bed.running())}
     Path(directory, "result.json").write_text(json.dumps({**result, "crashes": node.problems}, indent=1) + "\n")
 
 

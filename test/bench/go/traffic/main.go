@@ -3,7 +3,7 @@
 //	traffic prepare|run|vanish SETTINGS
 //
 // SETTINGS is JSON. "prepare" creates the keys and users, and "run" runs the program. Both print
-// the duration and failures of each step as one line of JSON. "vanish" runs the program too, but
+// the durations, longest waits and failures as one line of JSON. "vanish" runs the program too, but
 // prints a line halfway through and waits to be killed.
 //
 // test/bench/go/traffic/main.go
@@ -30,9 +30,10 @@ import (
 )
 
 const (
-	fillSize    = 8000 // bytes per value
-	fillWriters = 50
-	runLimit    = 30 * time.Second // ends a slow run, which is then a finding about time
+	fillSize     = 8000 // bytes per value
+	fillWriters  = 50
+	streamWindow = 64 << 10         // bytes; gRPC's initial window
+	runLimit     = 30 * time.Second // ends a slow run, which is then a finding about time
 )
 
 // trial.py sets these, most of them from a Program of scenarios.py.
@@ -45,13 +46,24 @@ var settings struct {
 	Connections, Size, Keys, Fill   int
 	RequestTimeout, ConnectDeadline float64
 	Cutoff                          float64 // seconds of requests after which the run ends; 0: none
+	TTL                             int64   // of the sessions; 0: no sessions and no ticks
+
+	// Sustained load, which replaces the rounds unless Seconds is 0.
+	Seconds, Pause, Cancel float64
+	Reader                 float64 // Mbit/s
+	Workers                []int   // for each of Kinds
+	Idle, Unread           int
+	Patient, Narrow        bool
 }
 
 var result = struct {
-	lock     sync.Mutex
-	Seconds  map[string]float64        `json:"seconds"`  // by step
-	Failures map[string]map[string]int `json:"failures"` // by operation and error
-}{Seconds: map[string]float64{}, Failures: map[string]map[string]int{}}
+	lock         sync.Mutex
+	Seconds      map[string]float64        `json:"seconds"`  // by step
+	Failures     map[string]map[string]int `json:"failures"` // by operation and error
+	Waits        map[string]float64        `json:"waits"`    // the longest: by operation, and "silence"
+	Calls        map[string]int            `json:"calls"`    // that succeeded under sustained load, by operation
+	LostSessions int                       `json:"lost_sessions"`
+}{Seconds: map[string]float64{}, Failures: map[string]map[string]int{}, Waits: map[string]float64{}, Calls: map[string]int{}}
 
 var (
 	forever = context.Background()
@@ -84,10 +96,20 @@ func record(operation string, err error) {
 	result.Failures[operation][err.Error()]++
 }
 
+// A withoutDeadline expires without announcing its timeout to the server.
+type withoutDeadline struct{ context.Context }
+
+func (withoutDeadline) Deadline() (time.Time, bool) {
+	return time.Time{}, false
+}
+
 // attempt records a failure, unless the parent context was cancelled.
 func attempt(parent context.Context, operation string, seconds float64, do func(context.Context) error) bool {
-	ctx, cancel := context.WithTimeout(parent, time.Duration(seconds*float64(time.Second)))
+	ctx, cancel := context.WithTimeout(parent, duration(seconds))
 	defer cancel()
+	if settings.Patient {
+		ctx = withoutDeadline{ctx}
+	}
 	err := do(ctx)
 	if err != nil && parent.Err() == nil {
 		record(operation, err)
@@ -139,18 +161,24 @@ func observe(ctx context.Context, kind *grpc.StreamDesc, conn *grpc.ClientConn, 
 }
 
 // connect logs in unless the user is empty. A user's password is its name.
-func connect(ctx context.Context, endpoint, user string) (*clientv3.Client, error) {
+func connect(endpoint, user string, isLoaded bool) (*clientv3.Client, error) {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(settings.Source)}}
 	retries := backoff.DefaultConfig
 	retries.MaxDelay = 3 * time.Second // notices soon that a server accepts connections again
-	deadline, _ := ctx.Deadline()
-	config := clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: time.Until(deadline), Logger: zap.NewNop(),
+	config := clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: duration(settings.ConnectDeadline), Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{
 			grpc.WithChainStreamInterceptor(observe),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: retries, MinConnectTimeout: 20 * time.Second}),
 			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-				return dialer.DialContext(ctx, "tcp", address)
+				conn, err := dialer.DialContext(ctx, "tcp", address)
+				if err == nil && isLoaded {
+					conn = slowed(conn)
+				}
+				return conn, err
 			})}}
+	if settings.Narrow && isLoaded {
+		config.DialOptions = append(config.DialOptions, grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(16*streamWindow))
+	}
 	if settings.Users {
 		config.Username, config.Password = user, user
 	}
@@ -175,7 +203,7 @@ func enableAuth(ctx context.Context, c *clientv3.Client) {
 func prepare() {
 	ctx, cancel := context.WithTimeout(forever, 3*time.Minute)
 	defer cancel()
-	c, err := connect(ctx, settings.Leader, "")
+	c, err := connect(settings.Leader, "", false)
 	check(err)
 	filler := noise(fillSize)
 	filled := settings.Fill == 0 || step("fill", fillWriters, func(worker int) bool {
@@ -199,16 +227,17 @@ func prepare() {
 	}
 }
 
-// Every connection also carries a watch, which no load may end. The last client is the administrator.
+// Every connection also carries a watch, which no load may end. The loaded clients come first, then
+// the idle ones, and the administrator is last.
 func connectAll() ([]*clientv3.Client, bool) {
-	clients := make([]*clientv3.Client, settings.Connections+1)
+	clients := make([]*clientv3.Client, settings.Connections+settings.Idle+1)
 	return clients, step("connect", len(clients), func(n int) bool {
 		return attempt(forever, "connect", settings.ConnectDeadline, func(ctx context.Context) (err error) {
 			endpoint, user := settings.Endpoint, "app"
-			if n == settings.Connections {
+			if n == len(clients)-1 {
 				endpoint, user = settings.Leader, "root"
 			}
-			if clients[n], err = connect(ctx, endpoint, user); err != nil {
+			if clients[n], err = connect(endpoint, user, n < settings.Connections); err != nil {
 				return err
 			}
 			if n == 0 {
@@ -216,7 +245,7 @@ func connectAll() ([]*clientv3.Client, bool) {
 					return err
 				}
 			}
-			return watch(ctx, clients[n], n)
+			return lastingWatch(ctx, clients[n], n)
 		})
 	})
 }
@@ -228,20 +257,11 @@ func administer(ctx context.Context, name string, c *clientv3.Client) {
 }
 
 // A worker stops at its first failure, so that timeouts do not add up.
-func run(halfway func()) {
-	clients, connected := connectAll()
-	if !connected {
-		return
-	}
-	admin := clients[settings.Connections]
-	ctx, stop := context.WithCancel(forever)
-	for _, name := range settings.Background {
-		go administer(ctx, name, admin)
-	}
+func burst(clients []*clientv3.Client, halfway func()) {
 	var completed atomic.Int64
 	began := time.Now()
 	if settings.Cutoff > 0 {
-		time.AfterFunc(time.Duration(settings.Cutoff*float64(time.Second)), func() {
+		time.AfterFunc(duration(settings.Cutoff), func() {
 			result.lock.Lock()
 			if _, isDone := result.Seconds["requests"]; !isDone {
 				result.Seconds["requests"] = time.Since(began).Seconds()
@@ -253,7 +273,7 @@ func run(halfway func()) {
 		for round := 0; round < settings.Rounds && time.Since(began) < runLimit; round++ {
 			n, kind := round*settings.Concurrency+worker, settings.Kinds[(round+worker)%len(settings.Kinds)]
 			c := clients[n/len(settings.Kinds)%settings.Connections]
-			if !attempt(forever, kind, settings.RequestTimeout, func(ctx context.Context) error { return kinds[kind](ctx, c, n) }) {
+			if !call(forever, kind, c, n) {
 				return false
 			}
 			if completed.Add(1) == int64(settings.Concurrency*settings.Rounds/2) {
@@ -262,7 +282,54 @@ func run(halfway func()) {
 		}
 		return true
 	})
+}
+
+// openStreams starts the sessions and the unread streams. It returns the observers of the sessions.
+func openStreams(clients []*clientv3.Client) ([]func(context.Context), bool) {
+	if settings.TTL == 0 {
+		return nil, true
+	}
+	observers := make([]func(context.Context), settings.Connections)
+	return observers, step("streams", settings.Connections+settings.Unread, func(n int) bool {
+		return attempt(forever, "streams", settings.RequestTimeout, func(ctx context.Context) (err error) {
+			if n >= settings.Connections {
+				return openUnread(ctx, clients[0], n-settings.Connections)
+			}
+			observers[n], err = openSession(ctx, clients[n])
+			return err
+		})
+	})
+}
+
+func run(halfway func()) {
+	clients, connected := connectAll()
+	if !connected {
+		return
+	}
+	observers, opened := openStreams(clients)
+	if !opened {
+		return
+	}
+	admin := clients[len(clients)-1]
+	load, stop := context.WithCancel(forever)
+	go runClock()
+	if settings.TTL > 0 {
+		go tick(load, admin)
+	}
+	var group sync.WaitGroup
+	for _, name := range settings.Background {
+		group.Go(func() { administer(load, name, admin) })
+	}
+	for _, observer := range observers {
+		group.Go(func() { observer(load) })
+	}
+	if settings.Seconds > 0 {
+		sustain(clients)
+	} else {
+		burst(clients, halfway)
+	}
 	stop()
+	group.Wait()
 	step("events", 1, func(int) bool {
 		return attempt(forever, "events", settings.RequestTimeout, func(ctx context.Context) error { return notifyWatches(ctx, admin) })
 	})

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,9 @@ const (
 	storedPrefix = "/stored/"
 	leaseTTL     = 600                    // seconds: none expires during a run
 	adminPause   = 200 * time.Millisecond // between compactions, and between backups
+	leaderPause  = 1500 * time.Millisecond
+	bulkPause    = 10 * time.Millisecond
+	bulkSize     = 256 << 10
 )
 
 // n is unique among the operations of a run.
@@ -79,15 +83,20 @@ var kinds = map[string]operation{
 		return errorOf(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()).Status(ctx, &pb.StatusRequest{}))
 	},
 	"lease": lease, "watch": watch, "resume": resume, "lock": lock,
+	"stream-lookup": streamLookup, "watch-lookup": watchLookup,
 }
 
 // The administrator repeats these while the program runs.
-var background = map[string]operation{"auth": changeAuth, "compact": compact, "backup": backup}
+var background = map[string]operation{"auth": changeAuth, "compact": compact, "backup": backup, "leader": moveLeader, "bulk": writeBulk}
 
 var (
 	sharedLease clientv3.LeaseID
-	storedSince int64    // the revision of the first stored key
-	watches     sync.Map // the channels of all watches that stay open
+	storedSince int64      // the revision of the first stored key
+	watches     sync.Map   // the channels of all watches that stay open
+	unread      sync.Mutex // opens the unread streams one by one
+
+	errWatchEnded = errors.New("the watch has ended")
+	bulk          = noise(bulkSize)
 )
 
 func key(kind string, n int) string {
@@ -137,7 +146,7 @@ func receive(ctx context.Context, channel clientv3.WatchChan) (clientv3.WatchRes
 	select {
 	case response, isOpen := <-channel:
 		if !isOpen {
-			return response, cmp.Or(ctx.Err(), errors.New("the watch has ended"))
+			return response, cmp.Or(ctx.Err(), errWatchEnded)
 		}
 		return response, response.Err()
 	case <-ctx.Done():
@@ -145,16 +154,29 @@ func receive(ctx context.Context, channel clientv3.WatchChan) (clientv3.WatchRes
 	}
 }
 
+// The watch lasts as long as lifetime. ctx limits only its creation.
+func openWatch(ctx, lifetime context.Context, c *clientv3.Client, name string, options ...clientv3.OpOption) (clientv3.WatchChan, error) {
+	lasting, cancel := context.WithCancel(lifetime)
+	defer context.AfterFunc(ctx, cancel)()
+	channel := c.Watch(lasting, name, append(options, clientv3.WithCreatedNotify())...)
+	return channel, errorOf(receive(ctx, channel))
+}
+
 // Each watch has its own range, and all contain the key of notifyWatches.
-func watch(ctx context.Context, c *clientv3.Client, n int) error {
-	lasting, cancel := context.WithCancel(forever)
-	defer context.AfterFunc(ctx, cancel)() // the timeout applies only to the creation
-	channel := c.Watch(lasting, key("watch", n), clientv3.WithRange(prefix+"watch0"), clientv3.WithCreatedNotify())
-	_, err := receive(ctx, channel)
+func lastingWatch(ctx context.Context, c *clientv3.Client, n int) error {
+	channel, err := openWatch(ctx, forever, c, key("watch", n), clientv3.WithRange(prefix+"watch0"))
 	if err == nil {
 		watches.Store(channel, nil)
 	}
 	return err
+}
+
+// Sustained load cancels its watches, or the faster server would have to hold more of them.
+func watch(ctx context.Context, c *clientv3.Client, n int) error {
+	if settings.Seconds > 0 {
+		return errorOf(openWatch(ctx, ctx, c, key("watch", n)))
+	}
+	return lastingWatch(ctx, c, n)
 }
 
 func notifyWatches(ctx context.Context, c *clientv3.Client) error {
@@ -179,6 +201,83 @@ func resume(ctx context.Context, c *clientv3.Client, _ int) error {
 	return nil
 }
 
+// etcd's client reads ahead of its caller. These two streams bypass it, so that they stay unread
+// until Recv is called, as with other clients.
+func openList(ctx context.Context, c *clientv3.Client) (pb.KV_RangeStreamClient, error) {
+	stream, err := pb.NewKVClient(c.ActiveConnection()).RangeStream(ctx,
+		&pb.RangeRequest{Key: []byte(storedPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(storedPrefix))})
+	if err != nil {
+		return nil, err
+	}
+	return stream, errorOf(stream.Header())
+}
+
+func openHistory(ctx context.Context, c *clientv3.Client) (pb.Watch_WatchClient, error) {
+	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	create := &pb.WatchCreateRequest{Key: []byte(storedPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(storedPrefix)), StartRevision: storedSince}
+	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+		return nil, err
+	}
+	return stream, errorOf(stream.Recv())
+}
+
+func lookup(ctx context.Context, c *clientv3.Client, n int) error {
+	return errorOf(c.Get(ctx, stored(n), clientv3.WithPrefix()))
+}
+
+// The stream waits for a lookup before each of its messages.
+func streamLookup(ctx context.Context, c *clientv3.Client, n int) error {
+	stream, err := openList(ctx, c)
+	for err == nil {
+		if err = lookup(ctx, c, n); err == nil {
+			_, err = stream.Recv()
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+func watchLookup(ctx context.Context, c *clientv3.Client, n int) error {
+	stream, err := openHistory(ctx, c)
+	if err != nil {
+		return err
+	}
+	for events := 0; events < settings.Keys; {
+		if err := lookup(ctx, c, n); err != nil {
+			return err
+		}
+		response, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		if response.Canceled {
+			return errWatchEnded
+		}
+		events += len(response.Events)
+	}
+	return nil
+}
+
+// openUnread leaves a list or a watch unread for good. A write gives it a revision of its own.
+func openUnread(ctx context.Context, c *clientv3.Client, n int) error {
+	lasting, cancel := context.WithCancel(forever)
+	defer context.AfterFunc(ctx, cancel)()
+	unread.Lock()
+	defer unread.Unlock()
+	if err := errorOf(c.Put(ctx, key("unread", n), "")); err != nil {
+		return err
+	}
+	if n%2 == 0 {
+		return errorOf(openList(lasting, c))
+	}
+	return errorOf(openHistory(lasting, c))
+}
+
 // None of these changes concerns the program's user.
 func changeAuth(ctx context.Context, c *clientv3.Client, n int) error {
 	name := key("tenant", n/4)
@@ -200,6 +299,44 @@ func compact(ctx context.Context, c *clientv3.Client, _ int) error {
 	}
 	<-time.After(adminPause)
 	return errorOf(c.Compact(ctx, written.Header.Revision))
+}
+
+func moveLeader(ctx context.Context, c *clientv3.Client, n int) error {
+	if n > 0 {
+		select {
+		case <-time.After(leaderPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	list, err := c.MemberList(ctx)
+	if err != nil {
+		return err
+	}
+	status, err := c.Status(ctx, settings.Leader)
+	if err != nil {
+		return err
+	}
+	members := slices.SortedFunc(slices.Values(list.Members), func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
+	index := slices.IndexFunc(members, func(member *pb.Member) bool { return member.ID == status.Leader })
+	if index < 0 {
+		return nil // an election is in progress
+	}
+	leader, err := connect(members[index].ClientURLs[0], "root", false)
+	if err != nil {
+		return err
+	}
+	defer leader.Close()
+	// The end of the load must not leave a transfer running, which could drop the next step's write.
+	ctx, cancel := context.WithTimeout(forever, duration(settings.RequestTimeout))
+	defer cancel()
+	return errorOf(leader.MoveLeader(ctx, members[(index+1)%len(members)].ID))
+}
+
+// Replaces the pages that slow readers hold on to.
+func writeBulk(ctx context.Context, c *clientv3.Client, n int) error {
+	<-time.After(bulkPause)
+	return errorOf(c.Put(ctx, key("bulk", n), bulk))
 }
 
 func backup(ctx context.Context, c *clientv3.Client, _ int) error {

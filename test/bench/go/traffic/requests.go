@@ -24,6 +24,7 @@ const (
 	adminPause   = 200 * time.Millisecond // between compactions, and between backups
 	leaderPause  = 1500 * time.Millisecond
 	bulkPause    = 10 * time.Millisecond
+	lookups      = 3 // in each stream
 	bulkSize     = 256 << 10
 )
 
@@ -224,22 +225,34 @@ func openHistory(ctx context.Context, c *clientv3.Client) (pb.Watch_WatchClient,
 	return stream, errorOf(stream.Recv())
 }
 
-func lookup(ctx context.Context, c *clientv3.Client, n int) error {
-	return errorOf(c.Get(ctx, stored(n), clientv3.WithPrefix()))
-}
-
-// The stream waits for a lookup before each of its messages.
-func streamLookup(ctx context.Context, c *clientv3.Client, n int) error {
-	stream, err := openList(ctx, c)
-	for err == nil {
-		if err = lookup(ctx, c, n); err == nil {
-			_, err = stream.Recv()
+// withLookups reads the stored keys from a stream, which waits for each lookup. The number of lookups
+// is fixed, because servers divide the keys into messages differently.
+func withLookups(ctx context.Context, c *clientv3.Client, n int, receiveKeys func() (int, error)) error {
+	keys := 0
+	for part := 1; part <= lookups; part++ {
+		if err := errorOf(c.Get(ctx, stored(n), clientv3.WithPrefix())); err != nil {
+			return err
+		}
+		for keys < part*settings.Keys/lookups {
+			count, err := receiveKeys()
+			if err != nil {
+				return err
+			}
+			keys += count
 		}
 	}
-	if err == io.EOF {
-		return nil
+	return nil
+}
+
+func streamLookup(ctx context.Context, c *clientv3.Client, n int) error {
+	stream, err := openList(ctx, c)
+	if err != nil {
+		return err
 	}
-	return err
+	return withLookups(ctx, c, n, func() (int, error) {
+		response, err := stream.Recv()
+		return len(response.GetRangeResponse().GetKvs()), err
+	})
 }
 
 func watchLookup(ctx context.Context, c *clientv3.Client, n int) error {
@@ -247,20 +260,13 @@ func watchLookup(ctx context.Context, c *clientv3.Client, n int) error {
 	if err != nil {
 		return err
 	}
-	for events := 0; events < settings.Keys; {
-		if err := lookup(ctx, c, n); err != nil {
-			return err
-		}
+	return withLookups(ctx, c, n, func() (int, error) {
 		response, err := stream.Recv()
-		if err != nil {
-			return err
+		if response.GetCanceled() {
+			err = errWatchEnded
 		}
-		if response.Canceled {
-			return errWatchEnded
-		}
-		events += len(response.Events)
-	}
-	return nil
+		return len(response.GetEvents()), err
+	})
 }
 
 // openUnread leaves a list or a watch unread for good. A write gives it a revision of its own.

@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 
@@ -139,6 +140,23 @@ def test_buffers_borrow_from_unused_connections(program, directory):
 def test_buffers_do_not_borrow_beyond_flag_or_limit(program, directory, flag):
     with Contained(program, directory, 256 * MIB, [flag]) as node:
         assert write(node, 1, 34) <= 32 * MIB
+
+
+@pytest.mark.dedicated
+def test_shared_memory_gets_no_huge_pages(program):
+    """The flag belongs to a mapping, and a backend replaces some of those that it inherits."""
+    if not os.path.exists("/sys/kernel/mm/transparent_hugepage"):
+        pytest.skip("needs a kernel with huge pages")
+    with Node(program) as node, contextlib.closing(Client(node.endpoint)) as client:
+        client.put(b"key", b"value")
+        checked = set()
+        for pid, kind in {**node.processes(), node.pid: "postmaster"}.items():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):      # the backend of a health check
+                maps = pathlib.Path("/proc/%d/smaps" % pid).read_text()
+                for name, flags in re.findall(r"^\S+ ...s [^/\n]*(/memfd:\S+|/dev/zero).*?^VmFlags:(.*?)$", maps, re.M | re.S):
+                    assert "nh" in flags.split(), (kind, name)
+                    checked.add((kind, name))
+        assert {("backend", "/memfd:rusd"), ("applier", "/memfd:rusd-pages"), ("postmaster", "/dev/zero")} <= checked
 
 
 def kill_applier(node):

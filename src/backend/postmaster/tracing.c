@@ -15,6 +15,7 @@
 
 #include "base/activity/metrics.h"
 #include "base/ipc/requests.h"
+#include "base/port/sharedmap.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/waiting.h"
@@ -32,7 +33,7 @@ tracing_begin(void)
 
 	if (!tracer_configure())
 		return;
-	ring = mmap(NULL, sizeof(TraceRing), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	ring = shared_map_anonymous(sizeof(TraceRing));
 	if (ring == MAP_FAILED)
 	{
 		log_warn("could not allocate the trace buffer: tracing is disabled", LOG_ERRNO(errno));

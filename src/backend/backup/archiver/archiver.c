@@ -19,6 +19,7 @@
 #include "base/ipc/process.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/root.h"
+#include "base/port/sharedmap.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -464,8 +465,7 @@ archiver_begin(void)
 		(void) staging_remove(my_folder, DATADIR_RECOVERING);
 		set_gauge(GAUGE_ARCHIVE_CURRENT, clock_os.wall_ns(&clock_os) / NS_PER_S);
 	}
-	process.views = mmap(NULL, LANE_COUNT * sizeof(ArchiveView), PROT_READ | PROT_WRITE,
-						 MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	process.views = shared_map_anonymous(LANE_COUNT * sizeof(ArchiveView));
 	Check(process.views != MAP_FAILED);
 	scan_queue();
 	archiver.hold = atomic_load(&my_shm->positions->archive_hold);

@@ -24,6 +24,7 @@
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
+#include "base/port/sharedmap.h"
 #include "base/utils/config.h"
 #include "base/utils/instant.h"
 #include "base/utils/log.h"
@@ -510,8 +511,7 @@ recover_handle_remote(const ArchiveRequest *request, ArchiveReply *reply)
 	Catalog catalog = {.history_count = 0};
 
 	if (recovery == NULL)
-		recovery = mmap(NULL, sizeof(*recovery), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
-						-1, 0);
+		recovery = shared_map_anonymous(sizeof(*recovery));
 	Check(recovery != MAP_FAILED);
 	recovery->own = *config.archive_remote != '\0' ? &catalog : NULL;
 	if (recovery->own != NULL && (!recover_read(&catalog, &storage, config.initial_cluster_token) ||

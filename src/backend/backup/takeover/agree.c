@@ -17,6 +17,7 @@
 
 #include "base/format/logposition.h"
 #include "base/port/largestatic.h"
+#include "base/port/sharedmap.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/waiting.h"
@@ -114,8 +115,7 @@ typedef struct ProbeResult
 static bool
 probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_ERROR_SIZE])
 {
-	ProbeResult *result =
-		mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	ProbeResult *result = shared_map_anonymous(sizeof(*result));
 	pid_t parent = getpid();
 	pid_t pid = result == MAP_FAILED ? -1 : fork();
 	int wait_status = -1;

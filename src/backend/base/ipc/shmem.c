@@ -33,6 +33,7 @@
 #include "base/ipc/slot.h"
 #include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
+#include "base/port/sharedmap.h"
 #include "shmem_int.h"
 
 /* What backends may do with a region. */
@@ -85,23 +86,18 @@ wal_mapping_bytes(const Shm *shm)
 static uint8_t *
 map_repeated(int file, uint64_t bytes, uint32_t repeats, int protection)
 {
-	int flags = MAP_SHARED | MAP_NORESERVE;
-	uint8_t *base = mmap(NULL, repeats * bytes, protection, flags, file, 0);
+	uint8_t *base = shared_map(NULL, repeats * bytes, protection, MAP_NORESERVE, file, 0);
 
 	if (base == MAP_FAILED)
 		return NULL;
 	for (uint32_t i = 1; i < repeats; i++)
 	{
-		if (mmap(base + i * bytes, bytes, protection, flags | MAP_FIXED, file, 0) != MAP_FAILED)
+		if (shared_map(base + i * bytes, bytes, protection, MAP_NORESERVE | MAP_FIXED, file, 0) !=
+			MAP_FAILED)
 			continue;
 		(void) munmap(base, repeats * bytes);
 		return NULL;
 	}
-	/*
-	 * A host may give huge pages to all shared memory, and a part of one cannot be released safely
-	 * (doc/design.md).  A kernel without huge pages refuses the call.
-	 */
-	(void) madvise(base, repeats * bytes, MADV_NOHUGEPAGE);
 	return base;
 }
 
@@ -413,8 +409,7 @@ map_segment(Shm *shm)
 	shm->memfd = memfd_create("rusd", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 	if (shm->memfd < 0 || ftruncate(shm->memfd, (off_t) shm->total_bytes) != 0)
 		return RUSD_NO_MEMORY;
-	base = mmap(NULL, shm->total_bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE,
-				shm->memfd, 0);
+	base = shared_map(NULL, shm->total_bytes, PROT_READ | PROT_WRITE, MAP_NORESERVE, shm->memfd, 0);
 	if (base == MAP_FAILED)
 		return RUSD_NO_MEMORY;
 	shm->base = base;
@@ -563,8 +558,8 @@ remap_readonly(Shm *shm, uint64_t begin, uint64_t end, Bytes *mapping)
 
 	if (begin == end)
 		return RUSD_OK;
-	if (mmap(at, end - begin, PROT_READ, MAP_SHARED | MAP_FIXED | MAP_NORESERVE, shm->memfd,
-			 (off_t) begin) == MAP_FAILED)
+	if (shared_map(at, end - begin, PROT_READ, MAP_FIXED | MAP_NORESERVE, shm->memfd,
+				   (off_t) begin) == MAP_FAILED)
 		return RUSD_NO_MEMORY;
 	*mapping = (Bytes){at, end - begin};
 	return RUSD_OK;

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "base/port/clock.h"
+#include "base/port/sharedmap.h"
 
 static uint64_t
 clock_read_clock(clockid_t clock)
@@ -69,7 +70,7 @@ clock_warp(uint64_t ahead_ns, uint32_t rate_permille)
 
 	if (warp == NULL)
 	{
-		warp = mmap(NULL, sizeof(*warp), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+		warp = shared_map_anonymous(sizeof(*warp));
 		Check(warp != MAP_FAILED);
 	}
 	if (ahead_ns > jumped_ns)

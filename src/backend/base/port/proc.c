@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/port/proc.h"
+#include "base/port/sharedmap.h"
 
 /* ==== /proc ==== */
 
@@ -359,8 +360,8 @@ constants_share(void)
 	if (copy_to_file(file, found, count))
 		for (int i = 0; i < count; i++)
 		{
-			if (mmap(found[i].begin, found[i].length, PROT_READ, MAP_SHARED | MAP_FIXED, file,
-					 offset) != MAP_FAILED)
+			if (shared_map(found[i].begin, found[i].length, PROT_READ, MAP_FIXED, file, offset) !=
+				MAP_FAILED)
 				shared += found[i].length;
 			offset += (off_t) found[i].length;
 		}

@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #include "base/port/clock.h"
+#include "base/port/sharedmap.h"
 #include "loglimit.h"
 #include "logline.h"
 
@@ -388,7 +389,7 @@ log_share(void)
 
 	if (shared != &shared_at_start)
 		return;
-	memory = mmap(NULL, sizeof(*memory), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	memory = shared_map_anonymous(sizeof(*memory));
 	if (memory == MAP_FAILED)
 		return; /* without shared memory, a later change of the level reaches only the postmaster */
 	atomic_init(&memory->level, LOG_INFO);

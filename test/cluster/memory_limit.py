@@ -31,15 +31,19 @@ class Limited(Grouped):
 
 
 class Contained(Node):
-    """Sees files of the test in place of some in /proc, as with LXCFS."""
+    """Sees files of the test in place of some in /proc, as with LXCFS, and in place of its cgroup."""
 
     def __init__(self, program, directory, memory, flags=()):
         if subprocess.run(["unshare", "-m", "mount", "--bind", "/proc/version", "/proc/meminfo"], capture_output=True).returncode != 0:
             pytest.skip("needs a mount namespace")
         self.proc = pathlib.Path(directory, "proc")
         self.proc.mkdir()
+        self.cgroup = pathlib.Path(directory, "cgroup")
+        self.cgroup.mkdir()
+        self.show("cgroup", "0::/\n")
+        self.show("mountinfo", "1 1 0:1 / %s rw - cgroup2 none rw\n" % self.cgroup)
         self.show_memory(memory)
-        self.show_oom_kills(1)
+        self.show_oom_kills(1, 1)
         super().__init__(program, [*FLAGS, *flags])
 
     def show(self, name, text):
@@ -51,12 +55,14 @@ class Contained(Node):
     def show_memory(self, size):
         self.show("meminfo", "MemTotal: %12d kB\n" % (size >> 10))
 
-    def show_oom_kills(self, count):
+    def show_oom_kills(self, own, machine=9):
         """A real OOM kill would also be seen by the servers of other tests."""
-        self.show("vmstat", "oom_kill %d\n" % count)
+        (self.cgroup / "memory.events").write_text("" if own is None else "oom_kill %d\n" % own)
+        self.show("vmstat", "oom_kill %d\n" % machine)
 
     def argv(self):
-        script = 'for file in "$0"/*; do mount --bind "$file" "/proc/${file##*/}" || exit; done; exec "$@"'
+        """Only the postmaster, which keeps the shell's PID, sees the other cgroup."""
+        script = """for file in meminfo vmstat $$/cgroup $$/mountinfo; do mount --bind "$0/${file#*/}" /proc/$file || exit; done; exec "$@" """
         return ["unshare", "-m", "sh", "-c", script, str(self.proc), *without(super().argv(), "--initial-cluster")]
 
 
@@ -175,6 +181,11 @@ def kill_postmaster(node):
 def test_replay_after_an_oom_kill(program, directory, kill, flags):
     """[start-10] The replay is small and saves its progress.  Afterwards the buffers have their size again."""
     with Contained(program, directory, 1024 * MIB, flags) as node:
+        if kill is kill_postmaster:
+            try:
+                os.setxattr(node.logfile, "user.probe", b"")
+            except OSError:
+                pytest.skip("needs extended attributes")
         assert write(node, 1) >= KEYS * MIB
         root = node.metrics()["rusd_checkpoint_root"]
         node.show_oom_kills(2)
@@ -186,26 +197,56 @@ def test_replay_after_an_oom_kill(program, directory, kill, flags):
         assert lines(node, "recovered the WAL")[-1]["checkpoint-index"] > lines(node, "recovered the WAL")[-2]["checkpoint-index"]
 
 
-def test_other_deaths_of_the_postmaster_replay_at_full_speed(program, directory):
-    with Contained(program, directory, 1024 * MIB) as node:
-        try:
-            os.setxattr(node.logfile, "user.probe", b"")
-        except OSError:
-            pytest.skip("needs extended attributes")
-        write(node, 1)
-        kill_postmaster(node)
-        assert has_all(node, 1) and buffers(node) >= KEYS * MIB
+def replay_is_marked(node):
+    return os.path.getsize(os.path.join(node.stored, "postmaster.lock")) > 32
 
 
-@pytest.mark.parametrize("is_oom", [True, False])
-def test_default_buffers_stay_small_after_an_oom_kill(program, directory, is_oom):
+@pytest.mark.parametrize("own", [1, None])
+@pytest.mark.parametrize("kill", [kill_applier, kill_postmaster])
+def test_other_kills_replay_at_full_speed(program, directory, kill, own):
+    """[start-10] Only the machine's counter rises.  A finished replay is no evidence for the second kill."""
     with Contained(program, directory, 1024 * MIB) as node:
         write(node, 1)
-        node.show_oom_kills(2 if is_oom else 1)
+        node.show_oom_kills(own)
+        for _ in range(2):
+            wait_until(lambda: not replay_is_marked(node), "the replay ends")
+            kill(node)
+            assert has_all(node, 1) and buffers(node) >= KEYS * MIB
+        assert not node.logged("fewer shared buffers")
+
+
+def test_default_buffers_stay_small_after_an_oom_kill(program, directory):
+    with Contained(program, directory, 1024 * MIB) as node:
+        write(node, 1)
+        node.show_oom_kills(2)
         kill_applier(node)
         assert has_all(node, 1) and buffers(node) <= 32 * MIB
-        if is_oom:
-            assert write(node, 2) <= 32 * MIB
-            node.show_memory(1536 * MIB)
-            assert wait_for_limit(node, 1536 * MIB) == 256 * MIB
+        assert write(node, 2) <= 32 * MIB
+        node.show_memory(1536 * MIB)
+        assert wait_for_limit(node, 1536 * MIB) == 256 * MIB
         assert write(node, 3) >= KEYS * MIB
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_limit_that_kills_the_replay(program, directory, is_stopped):
+    """[start-10] The limit is real but invisible, and so is the counter.  The replay dies only once.
+
+    After the kill, a service manager may stop the postmaster, or kill it as with memory.oom.group."""
+    with Group("invisible") as group, Contained(program, directory, 1024 * MIB, ["--shared-buffers=512MiB"]) as node:
+        if group.path is None or len(pathlib.Path("/proc/swaps").read_text().splitlines()) > 1:
+            pytest.skip("needs a memory cgroup, and no swap")
+        node.show_oom_kills(None)
+        write(node, 1, 3 * KEYS)
+        wait_until(lambda: not replay_is_marked(node), "the first replay ends")
+        node.stop(signal.SIGKILL)
+        group.limit(96 * MIB)
+        argv = node.argv()
+        node.argv = lambda: [*group.wrapper(), *argv]
+        node.launch()
+        wait_until(group.oom_kills, "the kernel kills the replay")
+        if is_stopped:
+            wait_until(lambda: node.logged("terminated by a signal") or node.process.poll() is not None, "the postmaster sees the kill")
+        node.stop(signal.SIGTERM if is_stopped else signal.SIGKILL)
+        kills = group.oom_kills()
+        node.start()
+        assert has_all(node, 1) and group.oom_kills() == kills

@@ -102,7 +102,6 @@ node_make_memory(void)
 	node.shm->fs = my_fs;
 	procinfo_publish(node.shm, getpid());
 	node_share_limits();
-	memory_limit_prepare_replay(node.shm);
 	/*
 	 * The index of the first entry that the archiver still needs.  It is 0 if the log is not
 	 * archived.
@@ -417,7 +416,8 @@ run_node(void)
 	net_prepare();
 	children_init(node.layout.slot_count - node.layout.group_count * (node.layout.group_slots - 1));
 	admission_init();
-	datadir_write_pid(memory_limit_begin());
+	memory_limit_begin();
+	datadir_write_pid();
 	signals_install(&while_waiting);
 	/*
 	 * The postmaster keeps the name and the arguments that it was started with.  People and scripts
@@ -446,6 +446,7 @@ run_node(void)
 	node_enter(NODE_STARTUP, 0);
 	while (postmaster_advance())
 		wait_for_events(&while_waiting);
+	memory_limit_end();
 	relays_kill();
 	tracer_kill();
 	log_tell_left_out();
@@ -708,6 +709,7 @@ advance_startup(void)
 	node.orders = (StartupOrders){.is_restart = true};
 	look_for_force_request();
 	no_leader_tell_ns = clock_os.monotonic_ns(&clock_os) + NO_LEADER_FIRST_S * NS_PER_S;
+	memory_limit_prepare_replay(node.shm);
 	if (!start_essential())
 	{
 		node.exit_status = 1;

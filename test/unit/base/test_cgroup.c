@@ -164,6 +164,26 @@ test_mem_total(void **state)
 	assert_true(proc_memory_limit(root) == 134217728);
 }
 
+static void
+test_oom_kills_of_own_group(void **state)
+{
+	(void) state;
+	write_file("/proc/vmstat", "oom_kill 9\n");
+	write_file("/proc/self/mountinfo", V2);
+	write_file("/proc/self/cgroup", "4:memory:/docker/1f\n0::/data.slice/rusd.service\n");
+	write_file("/sys/fs/cgroup/data.slice/memory.events", "oom 8\noom_kill 7\n");
+	assert_true(cgroup_oom_kills(root) == UINT64_MAX);
+	write_file("/sys/fs/cgroup/data.slice/rusd.service/memory.events",
+			   "oom 5\noom_kill 2\noom_group_kill 1\n");
+	assert_true(cgroup_oom_kills(root) == 2);
+	write_file("/proc/self/mountinfo",
+			   "36 32 0:33 /docker/1f /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n"
+			   "37 32 0:34 / /sys/fs/cgroup/unified ro - cgroup2 cgroup2 rw\n");
+	write_file("/sys/fs/cgroup/memory/memory.oom_control",
+			   "oom_kill_disable 0\nunder_oom 0\noom_kill 3\n");
+	assert_true(cgroup_oom_kills(root) == 3);
+}
+
 int
 main(void)
 {
@@ -174,6 +194,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_version_1, begin, end),
 		cmocka_unit_test_setup_teardown(test_inherited_limit, begin, end),
 		cmocka_unit_test_setup_teardown(test_mem_total, begin, end),
+		cmocka_unit_test_setup_teardown(test_oom_kills_of_own_group, begin, end),
 	};
 
 	return cmocka_run_group_tests_name("cgroup", tests, NULL, NULL);

@@ -192,17 +192,23 @@ read_limit(const char *root, const Mount *mount, const char *group, const Contro
 					  : UINT64_MAX;
 }
 
-static uint64_t
-least_around(const char *root, const Mount *mount, char *group, const Controller *controller)
+/* Returns the part of `group` that is a path below the mount point. */
+static char *
+group_in_mount(const Mount *mount, char *group)
 {
-	uint64_t least = UINT64_MAX;
 	size_t above = strcmp(mount->root, "/") == 0 ? 0 : strlen(mount->root);
 
 	if (strncmp(group, mount->root, above) == 0 && group[above] == '/' &&
 		group[above + 1] != '\0' && strncmp(group, "/..", 3) != 0)
-		group = group + above;
-	else
-		group = strchr(group, '\0');
+		return group + above;
+	return strchr(group, '\0');
+}
+
+static uint64_t
+least_around(const char *root, const Mount *mount, char *group, const Controller *controller)
+{
+	uint64_t least = UINT64_MAX;
+
 	if (controller->inherited_v1 != NULL && strcmp(mount->type, "cgroup") == 0)
 		least = read_named_number(cgroup_open_file(root, mount->point, group, "memory.stat"),
 								  controller->inherited_v1);
@@ -233,10 +239,13 @@ read_mount(const char *line, Mount *mount)
 		   sscanf(rest, " - %31s %*s %255s", mount->type, mount->options) == 2;
 }
 
-uint64_t
-cgroup_limit(const char *root, CgroupLimit limit)
+/* Returns a value of `group`, or UINT64_MAX if this mount has none.  May shorten `group`. */
+typedef uint64_t GroupReader(const char *root, const Mount *mount, char *group,
+							 const Controller *controller);
+
+static uint64_t
+least_of_mounts(const char *root, const Controller *controller, GroupReader *read_group)
 {
-	const Controller *controller = &controllers[limit];
 	FILE *mounts = cgroup_open_file(root, "/proc/self", "", "mountinfo");
 	char *line = NULL;
 	size_t size = 0;
@@ -251,16 +260,22 @@ cgroup_limit(const char *root, CgroupLimit limit)
 		if (!read_mount(line, &mount))
 			continue;
 		if (strcmp(mount.type, "cgroup2") == 0 && own_group(root, NULL, group))
-			here = least_around(root, &mount, group, controller);
+			here = read_group(root, &mount, group_in_mount(&mount, group), controller);
 		else if (strcmp(mount.type, "cgroup") == 0 && list_has(mount.options, controller->name) &&
 				 own_group(root, controller->name, group))
-			here = least_around(root, &mount, group, controller);
+			here = read_group(root, &mount, group_in_mount(&mount, group), controller);
 		least = Min(least, here);
 	}
 	free(line);
 	if (mounts != NULL)
 		fclose(mounts);
 	return least;
+}
+
+uint64_t
+cgroup_limit(const char *root, CgroupLimit limit)
+{
+	return least_of_mounts(root, &controllers[limit], least_around);
 }
 
 uint64_t
@@ -278,10 +293,20 @@ proc_memory_limit(const char *root)
 	return Min(machine, allowed);
 }
 
-uint64_t
-proc_oom_kills(void)
+/* The kernel counts a kill in the victim's cgroup, whichever limit has caused it. */
+static uint64_t
+read_oom_kills(const char *root, const Mount *mount, char *group, const Controller *controller)
 {
-	return read_named_number(fopen("/proc/vmstat", "re"), "oom_kill ");
+	const char *name = strcmp(mount->type, "cgroup") == 0 ? "memory.oom_control" : "memory.events";
+
+	(void) controller;
+	return read_named_number(cgroup_open_file(root, mount->point, group, name), "oom_kill ");
+}
+
+uint64_t
+cgroup_oom_kills(const char *root)
+{
+	return least_of_mounts(root, &controllers[CGROUP_MEMORY], read_oom_kills);
 }
 
 /* ==== constants that all processes share ==== */

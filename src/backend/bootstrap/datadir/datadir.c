@@ -612,12 +612,12 @@ datadir_has_stale_pid(uint64_t *oom_kills)
 		return false;
 	if (fgetxattr(pid_file, OOM_KILLS_ATTRIBUTE, oom_kills, sizeof(*oom_kills)) !=
 		sizeof(*oom_kills))
-		*oom_kills = 0;
+		*oom_kills = UINT64_MAX;
 	return true;
 }
 
 void
-datadir_write_pid(uint64_t oom_kills)
+datadir_write_pid(void)
 {
 	char text[32];
 	int length = snprintf(text, sizeof(text), "%d\n", (int) getpid());
@@ -625,9 +625,32 @@ datadir_write_pid(uint64_t oom_kills)
 	if (pid_file >= 0 &&
 		(ftruncate(pid_file, 0) != 0 || pwrite(pid_file, text, (size_t) length, 0) != length))
 		log_warn("could not write postmaster.pid", LOG_ERRNO(errno));
-	/* Without the attribute, a recovery may only be slower than necessary. */
+}
+
+void
+datadir_note_oom_kills(uint64_t oom_kills)
+{
+	/* Without the attribute, an OOM kill shows only when the replay dies too. */
 	if (pid_file >= 0)
 		(void) fsetxattr(pid_file, OOM_KILLS_ATTRIBUTE, &oom_kills, sizeof(oom_kills), 0);
+}
+
+/*
+ * The mark is one byte after the name in postmaster.lock.  That needs neither disk space nor
+ * extended attributes, outlasts every kind of exit, and is ignored by earlier versions.
+ */
+bool
+datadir_mark_replay(bool is_unfinished)
+{
+	return ftruncate(lock_file, DATA_NAME_DIGITS + (is_unfinished ? 1 : 0)) == 0;
+}
+
+bool
+datadir_replay_is_marked(void)
+{
+	struct stat about;
+
+	return fstat(lock_file, &about) == 0 && about.st_size > DATA_NAME_DIGITS;
 }
 
 /* Some network file systems do not say EEXIST of a directory that exists. */

@@ -13,7 +13,9 @@
  * block, for example on LXCFS.
  *
  * An invisible limit shows only when a process is killed.  The same replay with the same buffers
- * would be killed again, so it gets few buffers, which also forces checkpoints [start-10].
+ * would be killed again, so it gets few buffers, which also forces checkpoints [start-10].  That
+ * can multiply its writes by hundreds, so it takes evidence: an OOM kill in the member's own cgroup,
+ * or a replay that has died.  The latter needs no counter, which a new container would not inherit.
  *
  * src/backend/bootstrap/startup/memorylimit.c
  */
@@ -50,8 +52,10 @@
 /* The postmaster's state, which each new checkpointer inherits. */
 static struct
 {
-	uint64_t oom_count; /* proc_oom_kills() when the shared memory was created */
-	bool is_pending;    /* the next replay follows a kill */
+	uint64_t oom_count; /* cgroup_oom_kills() when the latest replay began */
+	bool is_pending;    /* there is new evidence for the next replay */
+	bool is_small;      /* the latest replay got SMALL_BUFFERS */
+	bool has_stale_pid; /* the previous postmaster has died */
 	/* After an OOM kill: the default buffers while the visible limit is at most `limit`, or 0. */
 	uint64_t buffers;
 	uint64_t limit;
@@ -103,6 +107,16 @@ apply_limit(Shm *shm, uint64_t limit, bool has_changed)
 	sizing_warn_of_excess(&layout, limit);
 }
 
+/* Not in the postmaster, which must not wait for the disk while it serves. */
+static void
+unmark_finished_replay(const Shm *shm)
+{
+	static bool is_done;
+
+	if (!is_done && atomic_load(&shm->requests->replay_buffers) == 0)
+		is_done = datadir_mark_replay(false);
+}
+
 void
 memory_limit_follow(Shm *shm)
 {
@@ -113,6 +127,7 @@ memory_limit_follow(Shm *shm)
 	uint64_t cpu_ns, limit;
 	bool has_changed;
 
+	unmark_finished_replay(shm);
 	if (now_ns - read_ns < interval_ns * (is_idle ? IDLE_FACTOR : 1))
 		return;
 	cpu_ns = cpu_time_ns();
@@ -127,24 +142,36 @@ memory_limit_follow(Shm *shm)
 
 /* ---- postmaster ---- */
 
-/* The kernel does not say whom it has killed, so this may be another program's kill. */
 static bool
-oom_killer_may_have_run(uint64_t earlier_count)
+oom_killer_has_run(uint64_t earlier_count)
 {
-	uint64_t count = proc_oom_kills();
+	uint64_t count = cgroup_oom_kills("");
 
-	return count == UINT64_MAX || count > earlier_count;
+	return count != UINT64_MAX && count > earlier_count;
 }
 
-/* A replay in few buffers is slow, so it should not follow every power failure. */
-uint64_t
+/* An interrupted small replay stays small, whatever has interrupted it. */
+static bool
+next_replay_is_small(void)
+{
+	return kills.is_pending || (kills.is_small && datadir_replay_is_marked());
+}
+
+void
 memory_limit_begin(void)
 {
 	uint64_t earlier_count;
 
+	kills.has_stale_pid = datadir_has_stale_pid(&earlier_count);
 	kills.is_pending =
-		datadir_has_stale_pid(&earlier_count) && oom_killer_may_have_run(earlier_count);
-	return proc_oom_kills();
+		datadir_replay_is_marked() || (kills.has_stale_pid && oom_killer_has_run(earlier_count));
+}
+
+void
+memory_limit_end(void)
+{
+	/* A service manager may stop the whole node after an OOM kill, and then start it again. */
+	(void) datadir_mark_replay(next_replay_is_small());
 }
 
 void
@@ -152,11 +179,13 @@ memory_limit_note_kill(const Shm *shm)
 {
 	uint64_t filled =
 		Min(frames_with_memory(shm), shm->layout.buffer_count + shm->layout.loan_count);
+	bool was_replaying = atomic_load(&shm->requests->replay_buffers) != 0;
+	bool is_oom =
+		kills.oom_count == UINT64_MAX ? was_replaying : oom_killer_has_run(kills.oom_count);
 
-	kills.is_pending = true;
+	kills.is_pending = is_oom || was_replaying;
 	/* Otherwise the same load would fill the buffers, and cause the next kill. */
-	if (filled <= SMALL_BUFFERS || sizing_buffers_are_explicit() ||
-		!oom_killer_may_have_run(kills.oom_count))
+	if (!is_oom || filled <= SMALL_BUFFERS || sizing_buffers_are_explicit())
 		return;
 	kills.buffers = Min(Max(filled / 2, SMALL_BUFFERS), shm->layout.buffer_count);
 	kills.limit = proc_memory_limit("");
@@ -181,12 +210,15 @@ memory_limit_delays_clients(const Shm *shm, uint64_t now_ns)
 void
 memory_limit_prepare_replay(Shm *shm)
 {
-	if (kills.is_pending && shm->layout.buffer_count + shm->layout.loan_count > SMALL_BUFFERS)
-	{
-		atomic_store(&shm->requests->replay_buffers, SMALL_BUFFERS);
+	kills.is_small = next_replay_is_small();
+	/* Without the mark, nothing shows whether the previous postmaster died in its replay. */
+	if (!datadir_mark_replay(true) && kills.has_stale_pid)
+		kills.is_small = true;
+	kills.is_pending = false;
+	kills.oom_count = cgroup_oom_kills("");
+	datadir_note_oom_kills(kills.oom_count);
+	atomic_store(&shm->requests->replay_buffers, kills.is_small ? SMALL_BUFFERS : UINT64_MAX);
+	if (kills.is_small && shm->layout.buffer_count + shm->layout.loan_count > SMALL_BUFFERS)
 		log_info("replaying the WAL with fewer shared buffers, because a process was killed",
 				 LOG_UNSIGNED("max-bytes", SMALL_BUFFERS * SHM_FRAME_BYTES));
-	}
-	kills.is_pending = false;
-	kills.oom_count = proc_oom_kills();
 }

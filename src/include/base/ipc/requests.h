@@ -109,7 +109,7 @@ typedef struct ShmRequests
 	_Atomic uint32_t frames_stuck;
 	/* Written by the checkpointer.  The buffers that fit into memory now; 0: buffer_count. */
 	_Atomic uint64_t buffers_allowed;
-	/* The buffers for a replay after a kill; 0: all.  Set at startup, cleared by the applier. */
+	/* The most buffers for the replay.  Set at startup; the applier stores 0 when it has ended. */
 	_Atomic uint64_t replay_buffers;
 	/* An order of the postmaster to raft.  1: make another member the leader.  2: stop. */
 	cache_aligned _Atomic uint32_t stop_wanted;

@@ -34,8 +34,8 @@ typedef enum CgroupLimit
 extern uint64_t cgroup_limit(const char *root, CgroupLimit limit);
 /* Returns the lowest of physical memory, MemTotal and the cgroup's limit, in bytes. */
 extern uint64_t proc_memory_limit(const char *root);
-/* Returns the OOM kills since boot, in any cgroup, or UINT64_MAX if the kernel does not show them. */
-extern uint64_t proc_oom_kills(void);
+/* Returns the OOM kills in this process's own cgroup, or UINT64_MAX if it has no such counter. */
+extern uint64_t cgroup_oom_kills(const char *root);
 
 /* Returns the CPU time that this process may use, in 1/1000 of a core. */
 extern uint32_t proc_millicores(void);

@@ -45,13 +45,18 @@ extern void datadir_close_in_backend(void);
  * failure it logs why and returns false.
  */
 extern bool datadir_keep_older_out(void);
-/* Writes the postmaster's pid into postmaster.pid, and attaches the count of proc_oom_kills(). */
-extern void datadir_write_pid(uint64_t oom_kills);
+/* Writes the postmaster's pid into postmaster.pid. */
+extern void datadir_write_pid(void);
+/* Attaches the count of cgroup_oom_kills() to that file. */
+extern void datadir_note_oom_kills(uint64_t oom_kills);
 /*
- * Before that: returns true if the previous postmaster has left the file behind.  *oom_kills is then
- * its count, or 0 if that is unknown.
+ * Before both: returns true if the previous postmaster has left the file behind.  *oom_kills is then
+ * its count, or UINT64_MAX if that is unknown.
  */
 extern bool datadir_has_stale_pid(uint64_t *oom_kills);
+/* Sets or clears the mark of an unfinished replay [start-10].  Returns false on failure. */
+extern bool datadir_mark_replay(bool is_unfinished);
+extern bool datadir_replay_is_marked(void);
 /* Takes the lock that excludes a running node, until datadir_close().  Logs why it fails. */
 extern bool datadir_lock_pid(const char *path);
 

@@ -14,12 +14,14 @@ extern void memory_limit_follow(Shm *shm);
 
 /* ---- for the postmaster ---- */
 
-/* Checks whether its predecessor was killed for memory.  Returns the count for datadir_write_pid(). */
-extern uint64_t memory_limit_begin(void);
+/* Checks whether its predecessor was killed for memory.  Call it before datadir_write_pid(). */
+extern void memory_limit_begin(void);
 /* An essential process has died by SIGKILL. */
 extern void memory_limit_note_kill(const Shm *shm);
-/* Call it for each new shared memory.  After a kill, it limits the buffers of the replay. */
+/* Call it before the essential processes start.  Limits the buffers of the replay if necessary. */
 extern void memory_limit_prepare_replay(Shm *shm);
+/* Call it after they have exited for good.  Passes that decision on to the next start. */
+extern void memory_limit_end(void);
 /* Must new connections wait until the buffers have returned memory that they borrowed? */
 extern bool memory_limit_delays_clients(const Shm *shm, uint64_t now_ns);
 

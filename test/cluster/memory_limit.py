@@ -3,12 +3,14 @@
 test/cluster/memory_limit.py
 """
 import contextlib
+import ctypes
 import json
 import os
 import pathlib
 import re
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -130,6 +132,22 @@ def test_explicit_buffers_ignore_a_lowered_limit(program, directory):
         assert wait_for_limit(node, 256 * MIB) == 256 * MIB
         node.tells("this configuration can exceed the memory limit", "the server warns")
         assert write(node, 1) >= KEYS * MIB
+
+
+def test_steady_writes_read_the_limit_rarely(program, directory):
+    """Four readings span three intervals of a second.  A slow machine only makes them longer."""
+    libc, in_open = ctypes.CDLL(None), 0x20
+    with Contained(program, directory, 1024 * MIB) as node, contextlib.closing(Client(node.endpoint)) as client:
+        began, readings = time.monotonic(), []
+        with open(libc.inotify_init1(os.O_NONBLOCK), "rb", buffering=0) as events:
+            assert libc.inotify_add_watch(events.fileno(), bytes(node.proc / "meminfo"), in_open) >= 0
+
+            def has_read_four_times():
+                client.put(b"key", b"value")
+                readings.extend(filter(None, [events.read(4096)]))
+                return len(readings) >= 4
+            wait_until(has_read_four_times, "the server rereads the limit")
+        assert time.monotonic() - began > 1.5
 
 
 def test_buffers_borrow_from_unused_connections(program, directory):

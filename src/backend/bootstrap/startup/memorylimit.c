@@ -24,7 +24,6 @@
 #include <sys/resource.h>
 
 #include "base/ipc/latch.h"
-#include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
@@ -34,10 +33,11 @@
 #include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/sizing.h"
 
-/* Writes can fill several hundred MiB per second, so the limit is read often. */
+/* Writes can fill several hundred MiB per second, so the limit is read often while buffers grow. */
 #define READ_INTERVAL_NS UINT64_C(100000000)
-/* The interval is this much longer while the applier hibernates. */
-#define IDLE_FACTOR 10
+/* The interval is this much longer until they have grown by GROWTH_FRAMES. */
+#define STEADY_FACTOR 10
+#define GROWTH_FRAMES (4 * 1024 * 1024 / SHM_FRAME_BYTES)
 /* With thousands of mounts a reading takes milliseconds.  It should use this fraction of a core. */
 #define CPU_DIVISOR 200
 #define READ_INTERVAL_MAX_NS UINT64_C(1000000000)
@@ -117,26 +117,44 @@ unmark_finished_replay(const Shm *shm)
 		is_done = datadir_mark_replay(false);
 }
 
-void
-memory_limit_follow(Shm *shm)
+/* Returns the limit if a reading is due, and otherwise 0. */
+static uint64_t
+read_limit_if_due(const Shm *shm, uint64_t now_ns)
 {
-	static uint64_t applied_limit, read_ns, interval_ns;
-	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
-	bool is_idle = atomic_load(&shm->positions->applier_hibernates) != 0;
-	uint64_t previous = applied_limit != 0 ? applied_limit : sizing_memory();
+	static uint64_t read_ns, interval_ns, least_frames;
+	uint64_t frames = frames_with_memory(shm);
 	uint64_t cpu_ns, limit;
-	bool has_changed;
 
-	unmark_finished_replay(shm);
-	if (now_ns - read_ns < interval_ns * (is_idle ? IDLE_FACTOR : 1))
-		return;
+	least_frames = Min(least_frames, frames);
+	if (now_ns - read_ns <
+		interval_ns * (frames - least_frames < GROWTH_FRAMES ? STEADY_FACTOR : 1))
+		return 0;
 	cpu_ns = cpu_time_ns();
 	limit = proc_memory_limit("");
 	cpu_ns = cpu_time_ns() - cpu_ns;
 	interval_ns = Min(Max(cpu_ns * CPU_DIVISOR, READ_INTERVAL_NS), READ_INTERVAL_MAX_NS);
 	read_ns = now_ns;
-	has_changed = exceeds(limit, previous) || exceeds(previous, limit);
+	least_frames = frames;
+	return limit;
+}
+
+void
+memory_limit_follow(Shm *shm)
+{
+	static uint64_t applied_limit, applied_ns;
+	uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+	uint64_t previous = applied_limit != 0 ? applied_limit : sizing_memory();
+	uint64_t limit;
+	bool has_changed;
+
+	unmark_finished_replay(shm);
+	if (now_ns - applied_ns < READ_INTERVAL_NS)
+		return;
+	applied_ns = now_ns;
+	limit = read_limit_if_due(shm, now_ns);
+	has_changed = limit != 0 && (exceeds(limit, previous) || exceeds(previous, limit));
 	applied_limit = has_changed ? limit : previous;
+	/* Also without a reading, because the loan follows the connections. */
 	apply_limit(shm, applied_limit, has_changed);
 }
 

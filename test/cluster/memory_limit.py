@@ -10,10 +10,12 @@ import pathlib
 import re
 import signal
 import subprocess
+import sys
 import time
 
 import pytest
 
+import filtered
 from frames import Frames
 from group import Group, Grouped
 from node import SLOW_WRITES, Client, Node, noise, wait_until, without
@@ -68,6 +70,11 @@ class Contained(Node):
         return ["unshare", "-m", "sh", "-c", script, str(self.proc), *without(super().argv(), "--initial-cluster")]
 
 
+class UnderGvisor(Contained):
+    def argv(self):
+        return [sys.executable, filtered.__file__, "gvisor", *super().argv()]
+
+
 def lines(node, text):
     return [json.loads(line) for line in node.log() if text in line]
 
@@ -104,6 +111,7 @@ def test_limit_only_in_meminfo(program, directory):
         sizes, = lines(node, "bound-bytes")
         assert (sizes["memory-bytes"], sizes["shared-buffers-bytes"]) == (256 * MIB, 32 * MIB)
         assert sizes["bound-bytes"] <= 256 * MIB
+        assert not node.logged("cannot release shared memory")
 
 
 def test_cgroup_limit_is_lowered_and_raised(program):
@@ -188,6 +196,15 @@ def kill_applier(node):
     os.kill(node.of_kind("applier")[0], signal.SIGKILL)
     wait_until(lambda: len(lines(node, "recovered the WAL")) > starts, "the node recovers")
     node.wait_ready()
+
+
+def test_kernel_that_cannot_release_buffers(program, directory):
+    """The server warns once, and borrows nothing that it could not return."""
+    with UnderGvisor(program, directory, 256 * MIB) as node:
+        assert write(node, 1) <= 32 * MIB
+        kill_applier(node)
+        assert has_all(node, 1)
+        assert len(lines(node, "the kernel cannot release shared memory")) == 1
 
 
 def kill_postmaster(node):

@@ -6,7 +6,7 @@
     filtered.py systemd PROGRAM ARGUMENT ...      a SystemCallFilter= without @sandbox: seccomp, Landlock and mseal kill the caller
     filtered.py hardened PROGRAM ARGUMENT ...     a unit that forbids what etcd does not need: the calls in HARDENED kill, and there is no AF_UNIX
     filtered.py no-ipc PROGRAM ARGUMENT ...       SystemCallFilter=~@ipc: memfd_create and pipes kill the caller
-    filtered.py gvisor PROGRAM ARGUMENT ...       gVisor: seccomp() takes no flag but TSYNC, and Landlock and mseal do not exist
+    filtered.py gvisor PROGRAM ARGUMENT ...       gVisor: seccomp() takes no flag but TSYNC, and Landlock, mseal and MADV_REMOVE do not exist
     filtered.py no-locks PROGRAM ARGUMENT ...     NFS without a lock manager: flock() fails with ENOLCK
     filtered.py shared-locks PROGRAM ARGUMENT ... only an exclusive flock() fails, with EBADF, as on NFS for a read-only descriptor
     filtered.py no-links PROGRAM ARGUMENT ...     exFAT or SMB: symbolic links, hard links and special files fail with EPERM
@@ -89,8 +89,9 @@ def no_ipc() -> list[Step]:
 
 
 def gvisor() -> list[Step]:
-    calls, tsync = numbers(), 1
+    calls, tsync, madv_remove = numbers(), 1, 9
     return [(LOAD, 0, 0, NUMBER), (AT_LEAST, 0, 1, calls["landlock_create_ruleset"]), (RETURN, 0, 0, ERROR | errno.ENOSYS),
+            (EQUAL, 0, 4, calls["madvise"]), (LOAD, 0, 0, THIRD), (EQUAL, 0, 1, madv_remove), (RETURN, 0, 0, ERROR | errno.ENOSYS), (RETURN, 0, 0, ALLOW),
             (EQUAL, 0, 3, calls["seccomp"]), (LOAD, 0, 0, SECOND), (ANY_BIT, 0, 1, 0xFFFFFFFF ^ tsync), (RETURN, 0, 0, ERROR | errno.EINVAL)]
 
 

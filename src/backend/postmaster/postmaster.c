@@ -378,6 +378,23 @@ static uint64_t checkpoint_asked; /* number of the last checkpoint that was aske
 static void wait_for_events(const sigset_t *while_waiting);
 static bool postmaster_advance(void);
 
+/* On failure it logs why and returns false. */
+static bool
+make_first_memory(void)
+{
+	if (!node_make_memory())
+		return false;
+	memory_limit_probe_release(node.shm);
+	if (!lock_memory())
+	{
+		log_error("could not lock memory for --memory-mlock: raise the locked memory limit "
+				  "(LimitMEMLOCK=infinity under systemd)",
+				  LOG_ERRNO(errno));
+		return false;
+	}
+	return true;
+}
+
 /* Returns the exit status. */
 static int
 run_node(void)
@@ -424,15 +441,8 @@ run_node(void)
 	 * look for a server by them: pidof etcd.
 	 */
 	process_title_hide(config_find_secret);
-	if (!confine_prepare() || !node_make_memory())
+	if (!confine_prepare() || !make_first_memory())
 		return 1;
-	if (!lock_memory())
-	{
-		log_error("could not lock memory for --memory-mlock: raise the locked memory limit "
-				  "(LimitMEMLOCK=infinity under systemd)",
-				  LOG_ERRNO(errno));
-		return 1;
-	}
 	tracing_begin();
 	if (!child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
 		return 1;

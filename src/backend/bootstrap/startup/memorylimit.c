@@ -61,6 +61,9 @@ static struct
 	uint64_t limit;
 } kills;
 
+/* The kernel cannot release buffers, so a loan could never be returned.  Inherited likewise. */
+static bool keeps_buffers;
+
 static bool
 exceeds(uint64_t bytes, uint64_t other)
 {
@@ -94,7 +97,7 @@ apply_limit(Shm *shm, uint64_t limit, bool has_changed)
 	layout.buffer_count = sizing_buffers_within(&layout, limit);
 	if (kills.buffers != 0 && !exceeds(limit, kills.limit))
 		layout.buffer_count = Min(layout.buffer_count, kills.buffers);
-	else if (!exceeds(sizing_memory(), limit))
+	else if (!keeps_buffers && !exceeds(sizing_memory(), limit))
 		loan = Min(unused_frames(shm) / LOAN_DIVISOR, layout.loan_count);
 	atomic_store(&shm->requests->buffers_allowed, layout.buffer_count + loan);
 	/* Only the applier can return the memory of free frames. */
@@ -183,6 +186,16 @@ memory_limit_begin(void)
 	kills.has_stale_pid = datadir_has_stale_pid(&earlier_count);
 	kills.is_pending =
 		datadir_replay_is_marked() || (kills.has_stale_pid && oom_killer_has_run(earlier_count));
+}
+
+void
+memory_limit_probe_release(Shm *shm)
+{
+	keeps_buffers = !shm_frames_empty(shm, 0, shm->frames_per_page * SHM_FRAME_BYTES);
+	if (keeps_buffers)
+		log_warn("the kernel cannot release shared memory: buffers stay at their peak size, even "
+				 "if the memory limit is lowered",
+				 LOG_ERRNO(errno));
 }
 
 void

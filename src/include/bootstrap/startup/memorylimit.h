@@ -16,6 +16,8 @@ extern void memory_limit_follow(Shm *shm);
 
 /* Checks whether its predecessor was killed for memory.  Call it before datadir_write_pid(). */
 extern void memory_limit_begin(void);
+/* Warns if the kernel cannot take buffers back.  Call it once, while they are unused. */
+extern void memory_limit_probe_release(Shm *shm);
 /* An essential process has died by SIGKILL. */
 extern void memory_limit_note_kill(const Shm *shm);
 /* Call it before the essential processes start.  Limits the buffers of the replay if necessary. */

@@ -69,8 +69,6 @@ consensus_create(Shm *shm, const ConsensusOptions *options, Consensus **result)
 	c->lessor.turned_ns = c->lessor.read_ns = c->lessor.left_looked_ns = c->now_ns;
 	c->intake.memory.limit = COLLECT_FACTOR * AlignUp((uint64_t) options->request_max, 8);
 	c->intake.proposers = zeroed(slots, sizeof(Proposer));
-	for (uint32_t slot = 0; slot < slots; slot++)
-		c->intake.proposers[slot].slot = slot;
 	c->inbox.is_empty = true;
 	compactor_begin(c);
 	repair_begin(c);

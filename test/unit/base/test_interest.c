@@ -19,6 +19,7 @@
 #include "base/ipc/rangetree.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/sweep.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/ipc_fixture.h"
@@ -438,6 +439,30 @@ equal_watches_cost_the_applier_nothing(void **state)
 	put(world, "/registry/pods/default/a");
 	assert_true(was_woken(world, watcher));
 	end_world(world);
+}
+
+static void
+a_lost_mark_is_found_among_many_slots(void **state)
+{
+	World world = {.shm = fixture_shm(SWEEP_SLOTS + 1, false)};
+	Watcher *watcher = &world.watchers[0];
+	uint32_t slot, word = 0;
+	uint64_t ticket, bits;
+
+	(void) state;
+	assert_int_equal(interests_create(world.shm, &world.interests), RUSD_OK);
+	for (uint32_t i = 0; i < SWEEP_SLOTS; i++)
+		assert_true(slot_allocate(world.shm, &slot));
+	begin_watcher(&world, watcher, 1);
+	ticket = add(watcher, "a", "b");
+	interest_show(watcher->interest);
+	assert_true(marks_take(world.shm->interest_marks, &word, &bits));
+	assert_false(interests_take(world.interests, true));
+	assert_true(interests_take(world.interests, true));
+	assert_true(interest_is_heard(watcher->interest, ticket));
+	end_watcher(watcher);
+	interests_destroy(world.interests);
+	shm_destroy(world.shm);
 }
 
 /* Returns how many of the ranges that the backend shows contain the key. */
@@ -870,6 +895,7 @@ main(void)
 		cmocka_unit_test(long_keys_are_never_missed),
 		cmocka_unit_test(more_ranges_than_places_are_joined),
 		cmocka_unit_test(equal_watches_cost_the_applier_nothing),
+		cmocka_unit_test(a_lost_mark_is_found_among_many_slots),
 		cmocka_unit_test(pooled_backend_gets_one_signal_per_batch),
 		cmocka_unit_test(batch_survives_invalid_and_excess_pids),
 		cmocka_unit_test(few_ranges_overlap),

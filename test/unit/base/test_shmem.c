@@ -28,6 +28,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/sweep.h"
 #include "base/ipc/timeline.h"
 #include "base/ipc/tokens.h"
 #include "storage/pagecache/checkpoint.h"
@@ -485,6 +486,34 @@ marks_of_all_slots_are_taken_once(void **state)
 	shm_destroy(shm);
 }
 
+static void
+a_sweep_visits_each_live_slot_once_in_bounded_steps(void **state)
+{
+	static const uint32_t counts[] = {0, 1, SWEEP_SLOTS, SWEEP_SLOTS + 1, 3 * SWEEP_SLOTS};
+
+	(void) state;
+	for (uint32_t i = 0; i < lengthof(counts); i++)
+	{
+		_Atomic uint64_t live[MARK_WORDS] = {0};
+		Shm shm = {.live_slots = live};
+		Sweep sweep = {0};
+		uint32_t first = MAX_SLOTS + 6 - 7 * counts[i]; /* every seventh slot, up to the last */
+
+		for (uint32_t slot = first; slot < MAX_SLOTS; slot += 7)
+			live[slot / 64] |= UINT64_C(1) << (slot % 64);
+		for (int round = 0; round < 2; round++)
+		{
+			for (uint32_t seen = 0; seen < counts[i]; seen++)
+			{
+				if (seen > 0 && seen % SWEEP_SLOTS == 0)
+					assert_int_equal(sweep_next(&sweep, &shm), MAX_SLOTS);
+				assert_int_equal(sweep_next(&sweep, &shm), first + 7 * seen);
+			}
+			assert_int_equal(sweep_next(&sweep, &shm), MAX_SLOTS);
+		}
+	}
+}
+
 /* ---- slots ---- */
 
 static void
@@ -722,6 +751,7 @@ main(void)
 		cmocka_unit_test(frames_get_no_huge_pages),
 		cmocka_unit_test(what_a_backend_writes_is_seen),
 		cmocka_unit_test(marks_of_all_slots_are_taken_once),
+		cmocka_unit_test(a_sweep_visits_each_live_slot_once_in_bounded_steps),
 		cmocka_unit_test(slots_of_groups_are_kept_apart),
 		cmocka_unit_test(the_lowest_free_slot_is_given_out),
 		cmocka_unit_test(a_slot_is_given_out_again_only_when_all_have_let_go),

@@ -20,6 +20,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/sweep.h"
 #include "storage/applier/applier.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/range.h"
@@ -58,9 +59,9 @@ clock_now(const ClockOps *self)
 }
 
 static Node *
-node_create_sized(uint64_t frames, uint64_t log_bytes)
+node_create_with_slots(uint64_t frames, uint64_t log_bytes, uint32_t backends)
 {
-	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 4,
+	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + backends,
 						.wal_buffer_bytes = log_bytes,
 						.wal_segment_bytes = 4 * log_bytes,
 						.frame_count = frames};
@@ -104,6 +105,12 @@ node_create_sized(uint64_t frames, uint64_t log_bytes)
 	assert_int_equal(applier_create(node->shm, node->fs, &node->clock, access, -1, &node->applier),
 					 RUSD_OK);
 	return node;
+}
+
+static Node *
+node_create_sized(uint64_t frames, uint64_t log_bytes)
+{
+	return node_create_with_slots(frames, log_bytes, 4);
 }
 
 static Node *
@@ -360,6 +367,29 @@ test_waiters(void **state)
 	commit(node);
 	settle(node);
 	assert_true(slot_is_woken(node, node->slot));
+	node_destroy(node);
+}
+
+/* The last slot is beyond the first step of the sweep. */
+static void
+test_waiter_with_a_lost_mark(void **state)
+{
+	Node *node = node_create_with_slots(4000, 1024 * 1024, SWEEP_SLOTS);
+	uint32_t last = 0;
+
+	(void) state;
+	for (uint32_t i = 1; i < SWEEP_SLOTS; i++)
+		assert_true(slot_allocate(node->shm, &last));
+	(void) append_put(node, "a", "1", 0, node->shm->incarnation + 1);
+	commit(node);
+	settle(node);
+	atomic_store(&node->shm->areas[last]->applied_wanted, 1);
+	for (int step = 1; step <= 2; step++)
+	{
+		node->now_ns += 100000000;
+		settle(node);
+		assert_int_equal(slot_is_woken(node, last), step == 2);
+	}
 	node_destroy(node);
 }
 
@@ -1107,6 +1137,7 @@ main(void)
 		cmocka_unit_test(test_identities),
 		cmocka_unit_test(test_many),
 		cmocka_unit_test(test_waiters),
+		cmocka_unit_test(test_waiter_with_a_lost_mark),
 		cmocka_unit_test(test_watches),
 		cmocka_unit_test(test_hand_over),
 		cmocka_unit_test(test_physical_compaction),

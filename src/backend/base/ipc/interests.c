@@ -22,6 +22,7 @@
 #include "base/ipc/rangetree.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/sweep.h"
 
 /*
  * When interests_take() has changed this many ranges in one turn, it leaves the remaining tables
@@ -91,6 +92,7 @@ struct Interests
 	uint64_t marked[MARK_WORDS]; /* slots whose tables must still be taken */
 	bool any_marked;             /* whether `marked` has a bit that is set */
 	uint32_t next;               /* the slot after the one whose table was taken last */
+	Sweep sweep;                 /* finds tables whose mark was lost */
 	uint64_t heeded[MARK_WORDS]; /* slots whose backends may have ranges */
 	Listener listeners[];
 };
@@ -267,7 +269,7 @@ take_table(Interests *interests, uint32_t slot)
 
 /* Begins where the last call stopped, so that a busy backend does not hold up the others. */
 bool
-interests_take(Interests *interests, bool all)
+interests_take(Interests *interests, bool sweeps)
 {
 	uint32_t begin = interests->next, ranges = 0;
 	const Shm *shm = interests->shm;
@@ -279,10 +281,9 @@ interests_take(Interests *interests, bool all)
 		interests->marked[word] |= bits;
 		interests->any_marked = true;
 	}
-	interests->any_marked |= all;
-	if (all)
-		for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT); slot < MAX_SLOTS;
-			 slot = slot_next_live(shm, slot + 1))
+	interests->any_marked |= sweeps;
+	for (uint32_t slot; sweeps && (slot = sweep_next(&interests->sweep, shm)) < MAX_SLOTS;)
+		if (slot >= PROC_ESSENTIAL_COUNT)
 			interests->marked[slot / 64] |= UINT64_C(1) << (slot % 64);
 	if (likely(!interests->any_marked))
 		return false;

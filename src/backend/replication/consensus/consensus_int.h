@@ -23,6 +23,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/ipc/sweep.h"
 #include "base/utils/tokenbucket.h"
 #include "replication/consensus/consensus.h"
 #include "reserve.h"
@@ -900,6 +901,7 @@ typedef struct Intake
 {
 	uint32_t next_slot;        /* the slot where the next turn begins */
 	uint64_t todo[MARK_WORDS]; /* a bit for each slot that may have a proposal */
+	Sweep sweep;               /* finds proposals whose mark was lost */
 	AssemblyMemory memory;
 	bool took;          /* something was taken from a ring in this turn */
 	bool collect_short; /* a backend waits for memory to collect a proposal */
@@ -911,15 +913,16 @@ typedef struct Intake
 	/* How often the compare process has reported a hash mismatch.  repair.c reads it. */
 	uint64_t mismatches;
 	alignas(8) uint8_t piece[PROPOSAL_PIECE_MAX];
-	Proposer *proposers; /* [slot_count] */
+	/* [slot_count].  notice_slot() initializes an entry, so unused slots take no memory. */
+	Proposer *proposers;
 } Intake;
 
 /*
  * Finds the backends that have marked proposals or questions, and takes the questions.  If
- * `look_at_all` is set, looks at all slots, because a hostile backend can destroy the marks of
- * others.
+ * `sweeps` is set, also checks some unmarked slots, because a hostile backend can destroy the marks
+ * of others.
  */
-extern void intake_notice(Consensus *c, bool look_at_all);
+extern void intake_notice(Consensus *c, bool sweeps);
 /* Takes proposals from the marked rings.  Returns whether there was one. */
 extern bool intake_drain(Consensus *c);
 /* Is there a proposal that need not wait for room, for memory or for another leader? */

@@ -172,7 +172,7 @@ notice_slot(Consensus *c, uint32_t slot)
 }
 
 void
-intake_notice(Consensus *c, bool look_at_all)
+intake_notice(Consensus *c, bool sweeps)
 {
 	Shm *shm = c->shm;
 	uint32_t begin = shm_first_backend(&shm->layout), end = shm->layout.slot_count;
@@ -191,9 +191,8 @@ intake_notice(Consensus *c, bool look_at_all)
 			if (slot >= begin && slot < end)
 				notice_slot(c, slot);
 		}
-	if (unlikely(look_at_all))
-		for (uint32_t slot = slot_next_live(shm, begin); slot < end;
-			 slot = slot_next_live(shm, slot + 1))
+	for (uint32_t slot; unlikely(sweeps) && (slot = sweep_next(&c->intake.sweep, shm)) < MAX_SLOTS;)
+		if (slot >= begin)
 			notice_slot(c, slot);
 }
 

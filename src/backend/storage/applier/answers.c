@@ -205,7 +205,7 @@ wake_if_reached(Applier *applier, uint32_t slot, uint64_t applied, LatchBatch *b
  * the new index, or the applier sees the mark.
  */
 void
-waiters_wake(Applier *applier, bool all)
+waiters_wake(Applier *applier, bool sweeps)
 {
 	Shm *shm = applier->shm;
 	uint64_t applied = atomic_load_explicit(&shm->positions->applied_index, memory_order_relaxed);
@@ -227,9 +227,7 @@ waiters_wake(Applier *applier, bool all)
 		for (bits = marked[word]; bits != 0; bits &= bits - 1)
 			wake_if_reached(applier, word * 64 + (uint32_t) __builtin_ctzll(bits), applied, &batch);
 	}
-	/* Looks at all live slots, because a broken backend can delete the marks of others. */
-	for (uint32_t slot = all ? slot_next_live(shm, 0) : MAX_SLOTS; slot < MAX_SLOTS;
-		 slot = slot_next_live(shm, slot + 1))
+	for (uint32_t slot; sweeps && (slot = sweep_next(&applier->sweep, shm)) < MAX_SLOTS;)
 		wake_if_reached(applier, slot, applied, &batch);
 	latch_batch_wake(&batch);
 }

@@ -566,14 +566,14 @@ static Status
 step(Applier *applier)
 {
 	uint64_t now = applier->clock->monotonic_ns(applier->clock);
-	bool all = now - applier->looked_ns >= LOOK_NS;
+	bool is_due = now - applier->looked_ns >= LOOK_NS;
 	uint64_t pause;
 	bool did;
 	Status status;
 
 	slots_forget_dead(applier);
 	reply_queues_flush(&applier->replies, applier->shm, applier->shm->applier_replies);
-	did = interests_take(applier->interests, all);
+	did = interests_take(applier->interests, is_due);
 	holders_step(applier, now);
 	status = install_step(applier, &did);
 	pause = atomic_load_explicit(&applier->shm->requests->pause_wanted, memory_order_acquire);
@@ -585,18 +585,18 @@ step(Applier *applier)
 		bool is_stopping =
 			atomic_load_explicit(&applier->shm->requests->stop_wanted, memory_order_relaxed) != 0;
 
-		if (all)
+		if (is_due)
 			store_log_lock_waits(applier->store, now);
-		if (all || is_stopping)
+		if (is_due || is_stopping)
 			deletes_flush(applier, now, is_stopping);
 		status = applier_work(applier, now, &did);
 	}
 	if (status != RUSD_OK)
 		return status;
-	if (!did || all)
+	if (!did || is_due)
 	{
-		waiters_wake(applier, all);
-		if (all)
+		waiters_wake(applier, is_due);
+		if (is_due)
 			applier->looked_ns = now;
 	}
 	update_hibernation(applier, did, now);

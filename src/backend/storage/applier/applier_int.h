@@ -13,6 +13,7 @@
 #include "base/ipc/replyqueue.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
+#include "base/ipc/sweep.h"
 #include "base/ipc/timelinefile.h"
 #include "base/utils/tokenbucket.h"
 #include "storage/applier/applier.h"
@@ -154,7 +155,8 @@ struct Applier
 	/* A warning was logged that other members archive the log, and this one does not. */
 	bool warned_archive;
 	uint32_t deaths_seen;
-	uint64_t looked_ns; /* when all slots were last searched for waiters */
+	uint64_t looked_ns; /* when the periodic work was last done */
+	Sweep sweep;        /* finds waiters whose mark was lost */
 	uint64_t worked_ns; /* when a step last found work */
 	/* For room.c: an entry that was read and cannot be applied because there are too few frames. */
 	WalRecord held;
@@ -240,10 +242,10 @@ extern bool later_waits(const Applier *applier);
 extern void later_fail(Applier *applier, Status status);
 extern void later_add(Applier *applier, uint32_t slot, const Reply *reply, int64_t compaction);
 /*
- * Wakes the processes that wait for an index that is applied by now.  If `all` is set, looks at all
- * slots, not only at the marked ones.
+ * Wakes the processes that wait for an index that is applied by now.  If `sweeps` is set, also
+ * checks some unmarked slots (sweep.h).
  */
-extern void waiters_wake(Applier *applier, bool all);
+extern void waiters_wake(Applier *applier, bool sweeps);
 /* Forgets everything that is kept for slots that have died, and acknowledges their death. */
 extern void slots_forget_dead(Applier *applier);
 /* Does the request belong to a living backend of this incarnation? */

@@ -123,9 +123,9 @@ extern void interests_destroy(Interests *interests);
  * it has copied some.  To be called after a root was published, and before the next entry is
  * applied.
  *
- * If `all` is set, looks at every slot, because a faulty backend may have cleared its mark.
+ * If `sweeps` is set, also checks some unmarked slots (sweep.h).
  */
-extern bool interests_take(Interests *interests, bool all);
+extern bool interests_take(Interests *interests, bool sweeps);
 /* To be called before the death of the backend is acknowledged. */
 extern void interests_forget_slot(Interests *interests, uint32_t slot);
 /* To be called for each change.  `interests` is NULL if nobody can watch. */

@@ -206,12 +206,22 @@ struct PageSpace
 	PinSet pins;
 };
 
-/*
- * A reclaim looks at all slots, so it waits until many pages have died.  The number of these pages
- * is RECLAIM_DEATHS, and RECLAIM_DEATHS_PER_SLOT more for each slot in use.
- */
 #define RECLAIM_DEATHS 32
 #define RECLAIM_DEATHS_PER_SLOT 4
+#define RECLAIM_FEW_SLOTS 16
+#define RECLAIM_SLOTS_PER_DEATH 4
+
+/*
+ * A reclaim reads the pins of all slots in use, so it waits for a number of dead pages that grows
+ * with them.  That bounds its cost per page.  But each waiting page holds a frame, so beyond a few
+ * slots the number grows slowly: reading four slots costs far less than copying a page.
+ */
+static uint64_t
+reclaim_threshold(uint32_t slots)
+{
+	return RECLAIM_DEATHS + Max(RECLAIM_DEATHS_PER_SLOT * Min(slots, RECLAIM_FEW_SLOTS),
+								slots / RECLAIM_SLOTS_PER_DEATH);
+}
 
 static void
 tell_fresh(PageSpace *space, uint64_t fresh)
@@ -678,7 +688,7 @@ space_reclaim(PageSpace *space)
 	if (atomic_load_explicit(&handed->root_given, memory_order_relaxed) != 0)
 		pinset_add(pins, handed->root.number);
 	pinset_sort(pins);
-	space->reclaim_at = RECLAIM_DEATHS + (uint64_t) RECLAIM_DEATHS_PER_SLOT * pins->slots_seen;
+	space->reclaim_at = reclaim_threshold(pins->slots_seen);
 	dead_settle(&space->dead, pins, space->root, space);
 }
 

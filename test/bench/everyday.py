@@ -1,4 +1,4 @@
-"""The cost of a typical Kubernetes load: three members, mutual TLS, etcd's Go client and a watcher on each member.  The README has the method.
+"""The cost of a typical Kubernetes load: three members, mutual TLS, etcd's Go client and 61 connections to each member.  The README has the method.
 
 test/bench/everyday.py
 """

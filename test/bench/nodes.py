@@ -12,6 +12,7 @@ import http.client
 import json
 import os
 import statistics
+import subprocess
 import sys
 import tempfile
 import threading
@@ -20,8 +21,10 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 
 import common                          # noqa: F401 - where node.py is
+from certs import RSA
 from group import Group, Grouped
 from node import Node, check
+from overtls import certified
 from table import Row, beside
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients"))
@@ -105,21 +108,33 @@ def heartbeats(args: argparse.Namespace) -> Iterator[Row]:
     yield beside("heartbeats of 5,000 nodes: part of a core", found["rusd"], found[common.ETCD], most=0.25)
 
 
+class SecuredPlane(ControlPlane):
+    """An API server without controllers that connects to its store with mutual TLS, as under kubeadm."""
+
+    def __init__(self, store: Node, directory: str) -> None:
+        super().__init__(["https://" + store.endpoint], directory, compaction="5m", is_controlled=False)
+        self.tls = store.tls
+
+    def launch(self, program: str, *flags: str) -> subprocess.Popen[bytes]:
+        return super().launch(program, *flags, "--etcd-cafile", self.tls.authority, "--etcd-certfile", self.tls.cert, "--etcd-keyfile", self.tls.key)
+
+
 def idle_plane(args: argparse.Namespace) -> Iterator[Row]:
-    """Memory of one member under an API server without clients.  Both servers run at once."""
+    """Memory of one member under an API server without clients, with mutual TLS.  Both servers run at once."""
     build()
     with ExitStack() as stack:
+        tls, flags = certified(stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-bench.")), RSA)
         groups = []
         for program in (args.server, args.etcd):
             group = stack.enter_context(Group("idle-plane"))
             check(group.path, "this part needs root, and cgroups with the memory controller")
-            store = stack.enter_context(Grouped(group, program, ["--log-level=error"]))
+            store = stack.enter_context(Grouped(group, program, ["--log-level=error", *flags], tls=tls))
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="rusd-nodes."))
-            stack.enter_context(ControlPlane(["http://" + store.endpoint], directory, compaction="5m", is_controlled=False))
+            stack.enter_context(SecuredPlane(store, directory))
             groups.append(group)
         common.pause(common.sized(args, IDLE_SECONDS))
         samples = []
         for _ in range(5):
             common.pause(1)
             samples.append([group.unreclaimable()[0] / 1e6 for group in groups])
-    yield beside("memory under an idle API server, MB", *map(statistics.median, zip(*samples)), most=0.8)
+    yield beside("memory under an idle API server with mTLS, MB", *map(statistics.median, zip(*samples)), most=0.8)

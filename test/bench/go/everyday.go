@@ -1,5 +1,6 @@
 // Command everyday loads a cluster as Kubernetes API servers do. Each member has one client, which
-// watches all objects with prev_kv. Any failed request, stale read or missing event is fatal.
+// watches all objects with prev_kv, and 60 more that each watch a prefix without changes. Any failed
+// request, stale read or missing event is fatal.
 //
 //	everyday CA CERTIFICATE KEY ENDPOINT...
 //
@@ -12,6 +13,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log"
 	"math/rand"
 	"os"
@@ -27,6 +29,7 @@ import (
 
 const (
 	loaders = 40              // concurrent requests that create the objects
+	quiet   = 60              // further connections per member: an API server has one for each resource
 	timeout = 2 * time.Minute // beyond the length of a run
 )
 
@@ -72,15 +75,29 @@ func seconds(count float64) time.Duration {
 	return time.Duration(count * float64(time.Second))
 }
 
-func connect(files transport.TLSInfo, endpoints []string) *cluster {
-	c := &cluster{queues: map[string]chan *object{}}
+func (c *cluster) connect(files transport.TLSInfo, endpoints []string) {
 	for _, endpoint := range endpoints {
-		client := must(clientv3.New(clientv3.Config{
-			Endpoints: []string{"https://" + endpoint}, TLS: must(files.ClientConfig()), Logger: zap.NewNop()}))
+		config := clientv3.Config{Endpoints: []string{"https://" + endpoint}, TLS: must(files.ClientConfig()), Logger: zap.NewNop()}
+		client := must(clientv3.New(config))
 		c.clients = append(c.clients, client)
 		go c.watch(client)
+		for i := range quiet {
+			watchQuiet(must(clientv3.New(config)), fmt.Sprintf("/quiet/%d/", i))
+		}
 	}
-	return c
+}
+
+// watchQuiet lists a prefix, and returns once its watch exists.
+func watchQuiet(client *clientv3.Client, prefix string) {
+	must(client.Get(context.Background(), prefix, clientv3.WithPrefix()))
+	responses := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
+	if response := <-responses; !response.Created {
+		log.Fatalf("cannot watch %s: %v", prefix, response.Err())
+	}
+	go func() {
+		response := <-responses
+		log.Fatalf("the watch of %s has an event or has ended: %v", prefix, response.Err())
+	}()
 }
 
 func (c *cluster) watch(client *clientv3.Client) {
@@ -201,10 +218,11 @@ func main() {
 	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	var resources map[string][]*object
 	check(input.Decode(&resources))
-	c := connect(transport.TLSInfo{TrustedCAFile: os.Args[1], CertFile: os.Args[2], KeyFile: os.Args[3]}, os.Args[4:])
+	c := &cluster{queues: map[string]chan *object{}}
 	watchdog := time.AfterFunc(timeout, func() {
 		log.Fatalf("timed out with %d writes and %d events", c.writes.Load(), c.events.Load())
 	})
+	c.connect(transport.TLSInfo{TrustedCAFile: os.Args[1], CertFile: os.Args[2], KeyFile: os.Args[3]}, os.Args[4:])
 	for resource, objects := range resources {
 		c.create(resource, objects)
 	}

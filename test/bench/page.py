@@ -7,7 +7,7 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -139,7 +139,7 @@ def comparison(parts: dict[str, Any]) -> tuple[str, str]:
     return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", bars)
 
 
-def scaling(rows: list[Any]) -> str:
+def scaling(rows: list[Any], title: str = "1x: %s", columns: tuple[str, str] = ("1x", "10x")) -> str:
     """A table for each scenario.  Each workload has three consecutive rows: 1x, 10x and growth."""
     scenarios: dict[str, list[list[str]]] = {}
     for small, large, growth in zip(rows[::3], rows[1::3], rows[2::3]):
@@ -148,7 +148,7 @@ def scaling(rows: list[Any]) -> str:
         for _, ours, other in (small, large):
             cells.append(("**%s**/%s" if ours > other else "%s/%s") % (number(ours), number(other)))
         scenarios.setdefault(scenario, []).append([*cells, "%.1f/%.1f" % tuple(growth[1:])])
-    return "\n\n".join(table(["1x: " + scenario, "1x", "10x", "Growth"], lines) for scenario, lines in scenarios.items())
+    return "\n\n".join(table([title % scenario, *columns, "Growth"], lines) for scenario, lines in scenarios.items())
 
 
 def overload(rows: list[Any]) -> str:
@@ -188,7 +188,7 @@ def span(rows: Iterable[Any]) -> str:
 
 def everyday_headline(rows: list[Any]) -> str:
     spans = tuple(span(row for row in rows if row[0].endswith(column)) for column in (CPU, P99, MEMORY))
-    return "Everyday Kubernetes load on three members with mTLS: %s times etcd's CPU time, %s times its p99 latency and %s times its memory." % spans
+    return "Everyday Kubernetes load on three members with mTLS and 61 connections each: %s times etcd's CPU time, %s times its p99 latency and %s times its memory." % spans
 
 
 def overload_headline(rows: list[Any]) -> str:
@@ -198,6 +198,10 @@ def overload_headline(rows: list[Any]) -> str:
         return "an unmeasured share" if any(map(math.isnan, values)) else "at least %d%%" % min(values)
     return "At ten times capacity, reconnects, puts and lists keep %s of their peak rate, and resumed watches %s." % (
         retained("reconnect|put|list"), retained("watch|resume"))
+
+
+def bullet(line: str) -> str:
+    return textwrap.fill(line, 100, initial_indent="* ", subsequent_indent="  ")
 
 
 def headline(results: dict[str, Any]) -> str:
@@ -212,7 +216,7 @@ def headline(results: dict[str, Any]) -> str:
              "A quota holds %s times as many Kubernetes objects, and %s times as much incompressible data." % (span(objects), span(parts["quota"])),
              "HashKV and snapshots take %s times etcd's CPU time." % span(full_reads),
              overload_headline(parts["overload"])]
-    return "\n".join(textwrap.fill(line, 100, initial_indent="* ", subsequent_indent="  ") for line in lines)
+    return "\n".join(map(bullet, lines))
 
 
 def replaced(text: str, before: str, after: str, block: str) -> str:
@@ -223,12 +227,36 @@ def replaced(text: str, before: str, after: str, block: str) -> str:
     return text
 
 
+def with_blocks(top: Path, blocks: dict[str, str]) -> str:
+    text = (top / PAGE).read_text("utf-8")
+    for name, block in blocks.items():
+        text = replaced(text, "<!-- begin %s -->" % name, "<!-- end %s -->" % name, "\n\n%s\n\n" % block)
+    return text
+
+
+# The parts that can be published alone.  Each has a block of its own name.
+SEPARATE: dict[str, Callable[[dict[str, Any]], str]] = {
+    "everyday": lambda results: everyday(results["parts"]["everyday"]),
+    "idle-connections": lambda results: scaling(results["parts"]["idle-connections"], "%s, µs per request", ("Without", "With")),
+    "distant": lambda results: compared("Time (ms)", every_row(results, "distant"))}
+
+
+def render_only(results: dict[str, Any], top: Path, names: list[str]) -> dict[str, str]:
+    """Like render(), for some of SEPARATE.  The setup table describes another run, so each block names its own."""
+    setup = textwrap.fill("Measured separately on {Date}: {CPU}; {Kernel}; rusd {rusd}.".format_map(results["setup"]), 100, break_on_hyphens=False)
+    files = {PAGE: with_blocks(top, {name: SEPARATE[name](results) + "\n\n" + setup for name in names})}
+    if "everyday" in names:
+        files["README"] = replaced((top / "README").read_text("utf-8"), HEADLINE + "[^\n]*\n\n", "\n\\* ",
+                                   bullet(everyday_headline(results["parts"]["everyday"])))
+    return files
+
+
 def render(results: dict[str, Any], top: Path) -> dict[str, str]:
     """Returns the new text of each file, by its path below top."""
     parts = results["parts"]
     tables, svg = comparison(parts)
     blocks = {"setup": table(["Setup", "Value"], [list(item) for item in results["setup"].items()], "---"),
-              "everyday": everyday(parts["everyday"]),
+              **{name: block(results) for name, block in SEPARATE.items()},
               "results": tables,
               "corpus": "\n\n".join(compared(heading, every_row(results, part))
                                     for heading, part in (("Space", "corpus-quota"), ("Server CPU time per object (µs)", "corpus-cpu"))),
@@ -237,10 +265,6 @@ def render(results: dict[str, Any], top: Path) -> dict[str, str]:
               "overload": overload(parts["overload"]),
               "short": short(parts["short"]),
               "neighbours": compared("Two users", selected(parts, NEIGHBOURS)),
-              "distant": compared("Time (ms)", every_row(results, "distant")),
               "locks": compared("Handoffs/s", selected(parts, LOCKS))}
-    text = (top / PAGE).read_text("utf-8")
-    for name, block in blocks.items():
-        text = replaced(text, "<!-- begin %s -->" % name, "<!-- end %s -->" % name, "\n\n%s\n\n" % block)
     readme = replaced((top / "README").read_text("utf-8"), HEADLINE + "[^\n]*\n\n", "\n\n", headline(results))
-    return {PAGE: text, "doc/" + CHART: svg, "README": readme}
+    return {PAGE: with_blocks(top, blocks), "doc/" + CHART: svg, "README": readme}

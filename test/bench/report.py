@@ -85,6 +85,7 @@ PARTS: dict[str, Part] = {
     "corpus-cpu": corpus.cpu,
     "written": large.written,
     "scaling": scaling.scaling,
+    "idle-connections": scaling.idle_connections,
     "handshakes": handshakes,
     "clients": shortened(lambda args: crowd.crowd(args, idle=1), 2),        # the page omits the idle CPU time
     "short": shortened(short.short, 2),
@@ -138,13 +139,13 @@ def measure(args: argparse.Namespace, path: Path) -> None:
     for name in args.redo:
         results["parts"].pop(name, None)
     save(results, path)
-    for name, part in PARTS.items():
+    for name in args.only or PARTS:
         if name in results["parts"]:
             continue
         began = time.monotonic()
         problems.clear()
         try:
-            rows = list(part(args))
+            rows = list(PARTS[name](args))
             check(not problems, "; ".join(problems))
         except Exception:                           # keep measuring; main() fails on the missing part
             traceback.print_exc()
@@ -163,6 +164,7 @@ def options() -> argparse.Namespace:
     p.add_argument("--load", type=os.path.abspath, help="the load generator")
     p.add_argument("--etcd", help="etcd %s (default: build it)" % rival.BUILT)
     p.add_argument("--divide", type=int, default=1, metavar="N", help="smoke test: do 1/N of the work, and write only under build/")
+    p.add_argument("--only", nargs="+", default=[], choices=page.SEPARATE, metavar="PART", help="measure and publish only these parts: %(choices)s")
     mode = p.add_mutually_exclusive_group()
     mode.add_argument("--resume", action="store_true", help="run only the parts that have no saved results")
     mode.add_argument("--redo", nargs="+", default=[], choices=PARTS, metavar="PART", help="discard the saved results of these parts, then resume: %(choices)s")
@@ -185,16 +187,17 @@ def options() -> argparse.Namespace:
 def main() -> None:
     args = options()
     is_smoke = args.divide > 1
-    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "results.json")
+    path = Path(TOP, "build", "bench-smoke" if is_smoke else "bench-report", "only.json" if args.only else "results.json")
     if (args.render or args.resume) and not path.exists():
         sys.exit("no saved results in %s" % path)
     if not args.render:
         measure(args, path)
     results = json.loads(path.read_text())
-    missing = [name for name in PARTS if name not in results["parts"]]
+    missing = [name for name in args.only or PARTS if name not in results["parts"]]
     if missing:
         sys.exit("the page is unchanged, because these parts failed or did not run (see --resume): " + " ".join(missing))
-    for name, text in page.render(results, Path(TOP)).items():
+    files = page.render_only(results, Path(TOP), args.only) if args.only else page.render(results, Path(TOP))
+    for name, text in files.items():
         target = Path(path.parent if is_smoke else TOP, name)
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(text, "utf-8")

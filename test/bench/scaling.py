@@ -1,4 +1,4 @@
-"""Server CPU time of reads, watches and maintenance calls, at two sizes of each kind of store.
+"""Server CPU time of reads, watches and maintenance calls, at two sizes of each kind of store, and of requests with idle connections.
 
 Each scenario fills a new server and yields its workloads, which run once, in order.  The workloads
 check their responses, so both servers do the same work.
@@ -8,16 +8,20 @@ test/bench/scaling.py
 from __future__ import annotations
 
 import argparse
+import math
 import os
 import random
+import resource
+import statistics
+import subprocess
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from itertools import islice
 from typing import Any
 
-from common import pause, sized
+from common import ETCD, found_by, load, load_command, pause, share, sized
 from node import Client, Node, check, children_of
 from table import Row, alone, beside
 
@@ -29,6 +33,11 @@ WATCHERS = 100
 TIMEOUT = 600
 ALL = (b"k/", b"k0")
 SORT_BY_MOD, DESCEND = 3, 2
+IDLE_CONNECTIONS, IDLE_RUNS, IDLE_KEYS = 8000, 5, 5000
+# The mode of load.c, the requests in a run, and further options.
+REQUESTS = {"get": ("get", 200000, {"c": 10, "m": 100}),
+            "put": ("put", 80000, {"c": 10, "m": 100}),
+            "update of 5 kB": ("renew", 16000, {"c": 4, "m": 32, "v": 5000})}
 
 Workloads = Iterator[tuple[str, Callable[[], object]]]
 
@@ -253,3 +262,46 @@ def scaling(args: argparse.Namespace) -> Iterator[Row]:
             yield beside(what + "1x, CPU ms", *(found[name] for found in small), most=1)
             yield beside(what + "%dx, CPU ms" % FACTOR, *(found[name] for found in large), most=1)
             yield alone(what + "growth", *(after[name] / before[name] for before, after in zip(small, large)), most=FACTOR)
+
+
+@contextmanager
+def held(args: argparse.Namespace, server: Node, count: int) -> Iterator[None]:
+    """Opens connections that stay idle after one get."""
+    with subprocess.Popen(load_command(args, server, "hold", {"c": 10, "n": count, "k": IDLE_KEYS}), stdout=subprocess.PIPE, text=True) as holder:
+        try:
+            found = found_by("hold", 0, holder.stdout.readline(), "")
+            check(found.get("requests") == count and found["failed"] == 0, "not all idle connections were served: %s" % found)
+            yield
+            check(holder.poll() is None, "the idle client has exited")
+        finally:
+            holder.kill()
+
+
+def request_costs(args: argparse.Namespace, name: str, program: str) -> dict[str, list[float]]:
+    """Median CPU time per request of two equal servers, of which the second has idle connections.  Their runs alternate."""
+    def cpu_us(server: Node, mode: str, count: int, options: dict[str, int]) -> float:
+        return load(args, server, mode, k=IDLE_KEYS, n=share(args, name, count), **options)["cpu_us"]
+
+    found = {}
+    with Node(program, ["--log-level=error"]) as lone, Node(program, ["--log-level=error"]) as crowded:
+        for server in (lone, crowded):
+            load(args, server, "fill", k=IDLE_KEYS, c=4, m=50)
+        with held(args, crowded, sized(args, IDLE_CONNECTIONS)):
+            for what, request in REQUESTS.items():
+                runs = [[cpu_us(server, *request) for server in (lone, crowded)] for _ in range(sized(args, IDLE_RUNS))]
+                found[what] = [statistics.median(side) for side in zip(*runs)]
+                print("    %-5s %-15s" % (name, what) + "".join("%8.1f/%.1f" % tuple(run) for run in runs), flush=True)
+    return found
+
+
+def idle_connections(args: argparse.Namespace) -> Iterator[Row]:
+    """Yields three rows for each request, named as those of scaling()."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    print("CPU time per request in us, alone/with idle connections:")
+    costs = [request_costs(args, name, program) for name, program in (("rusd", args.server), (ETCD, args.etcd))]
+    for name in REQUESTS:
+        what = "{:,} idle connections: {}: ".format(IDLE_CONNECTIONS, name)
+        without, among = zip(*(found[name] for found in costs))
+        yield beside(what + "without, CPU us", *without, most=1)
+        yield beside(what + "with, CPU us", *among, most=1)
+        yield alone(what + "growth", *(after / before if before else math.nan for before, after in zip(without, among)), most=1.3)

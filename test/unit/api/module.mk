@@ -11,6 +11,9 @@ test_password_OBJS := src/backend/api/auth/password.o \
 test_password_EXTRA := test/unit/fixtures/ipc_fixture.o
 test_password_LIBS := -Wl,--wrap=crypt_rn
 UNIT_TESTS += test_permissions
+UNIT_TESTS += test_responses
+test_responses_EXTRA := $(patsubst %,test/unit/fixtures/wire_%.o,applier backend checks client model) $(STORE_FIXTURE)
+test_responses_LIBS := -Wl,--wrap=clock_gettime,--wrap=check_failed
 UNIT_TESTS += test_rpc
 test_rpc_EXTRA := test/unit/fixtures/rpc_fixture.o $(STORE_FIXTURE)
 UNIT_TESTS += test_rpc_activity

@@ -12,6 +12,7 @@
 #include "api/rpc/rpc.h"
 #include "base/ipc/area.h"
 #include "base/ipc/root.h"
+#include "base/port/fault.h"
 
 /* ==== the queue ==== */
 
@@ -49,6 +50,8 @@ is_at_limit(const Rpc *rpc, UnsentKind kind)
 uint64_t
 responses_due(const Rpc *rpc)
 {
+	if (FAULT(overtaking_stops_queue) && is_at_limit(rpc, UNSENT_OVERTAKING))
+		return UINT64_MAX;
 	return is_at_limit(rpc, UNSENT_IN_ORDER) ? UINT64_MAX : rpc->memory_retry_ns;
 }
 
@@ -128,6 +131,8 @@ response_note_window(RpcCall *call, bool is_blocked)
 {
 	uint32_t bytes = call->unsent_bytes;
 
+	if (FAULT(unread_streams_stop_queue))
+		return;
 	response_count(call, 0);
 	call->blocked_ns = is_blocked ? Max(call->rpc->now_ns, 1) : 0;
 	response_count(call, bytes);
@@ -176,7 +181,8 @@ response_hold(RpcCall *call)
 	shm_root_read(call->rpc->shm, &root);
 	call->held_revision = Max(root.compacted, 0) + 1;
 	TAILQ_INSERT_TAIL(&call->rpc->holding, call, holding);
-	publish_holds(call->rpc, 1);
+	if (!FAULT(hold_not_published))
+		publish_holds(call->rpc, 1);
 }
 
 void

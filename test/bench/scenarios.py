@@ -165,6 +165,9 @@ def draw_sustained(chooser: random.Random, environment: Environment) -> Program:
     # A cancelled owner would keep its lock.
     cancel = chooser.choice([0.05, 0.3]) if chooser.random() < 0.3 and "lock" not in names else 0
     background = draw_background(chooser, environment, names, backup=link > 0, bulk=link > 0 or environment.members > 1)
+    # A documented limit: a compaction waits at most 10 s for a lagging watch (WATCH-32), and then ends it.
+    if pause >= 10 and "compact" in background:
+        background.remove("compact")
     return Program(names, sum(workers), 0, min(chooser.choice([1, 1, 1, 1, 2, 8]), sum(workers)), size, keys, background, fill=0, vanish=False,
                    seconds=max(SUSTAINED_SECONDS, pause + 3), workers=workers, idle=chooser.choice([0, 200, 64, 64]), link=link, reader=reader,
                    pause=pause, unread=unread, narrow=narrow, cancel=cancel, patient=chooser.random() < 0.5)

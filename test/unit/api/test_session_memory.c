@@ -143,8 +143,8 @@ one_may_not_take_all(void **state)
 static uint64_t
 fill_with(SessionMemory *memory, NewWork work)
 {
-	while (budget_admits(&memory->budget, work) && take(memory, MEMORY_CHUNK))
-		;
+	while (budget_admits(&memory->budget, work))
+		assert_true(take(memory, MEMORY_CHUNK));
 	return claimed_by_all() / MIB;
 }
 
@@ -162,10 +162,10 @@ long_lived_calls_are_refused_first(void **state)
 	assert_int_equal(fill_with(&one, NEW_CALL), 37);
 	assert_int_equal(fill_with(&same, NEW_LONG_LIVED), 52);
 	assert_int_equal(fill_with(&same, NEW_KEEPALIVE), 54);
-	assert_int_equal(fill_with(&same, NEW_CALL), 56);
+	assert_int_equal(fill_with(&same, NEW_CALL), 55);
 	assert_int_equal(fill_with(&other, NEW_LONG_LIVED), 60);
 	assert_int_equal(fill_with(&other, NEW_KEEPALIVE), 62);
-	assert_int_equal(fill_with(&other, NEW_CALL), 64);
+	assert_int_equal(fill_with(&other, NEW_CALL), 63);
 	assert_true(budget_admits(&idle.budget, NEW_LONG_LIVED));
 }
 
@@ -422,10 +422,10 @@ tight_memory_is_not_yet_scarce(void **state)
 
 	(void) state;
 	session_memory_init(&memory, &shm, PROC_ESSENTIAL_COUNT, 64 * MIB, 0);
-	assert_true(memory.budget.take(&memory.budget, 30 * MIB));
+	assert_true(memory.budget.take(&memory.budget, 12 * MIB));
 	(void) session_memory_before_read(&memory);
 	assert_true(memory.gate.is_tight && !session_memory_is_scarce(&memory));
-	assert_true(memory.budget.take(&memory.budget, 3 * MIB));
+	assert_true(memory.budget.take(&memory.budget, 2 * MIB));
 	assert_true(session_memory_is_scarce(&memory));
 }
 

@@ -15,8 +15,10 @@
 
 /* The backends of one source leave this fraction of the memory to others. */
 #define HEADROOM_DIVISOR 8
-/* A connection's share is 25% of the memory, or 50% up to this size, which holds 5,000 watch streams. */
-#define SHARE_MIN (32 * 1024 * 1024)
+/* A connection's share is 25% of the memory, or 50% up to this size. */
+#define SHARE_MIN (16 * 1024 * 1024)
+/* The same for its long-lived streams.  This holds well over 5,000 watch streams. */
+#define STREAM_SHARE_MIN (32 * 1024 * 1024)
 #define READ_MIN 1024
 /* A stream can begin with 20 bytes, and needs 2 kB until it is refused. */
 #define MEMORY_PER_BYTE 128
@@ -124,6 +126,14 @@ is_mostly_taken(uint64_t taken, uint64_t limit)
 	return taken > limit / 8 * 5;
 }
 
+static uint64_t
+left_by_others(const SessionMemory *memory, const Demand *demand, uint64_t limit)
+{
+	uint64_t own = LOAD(memory->shm->claims[memory->slot].memory_taken);
+
+	return limit - Min(limit, demand->taken - Min(demand->taken, own));
+}
+
 /*
  * Adds up all claims, and the reservations that are valid at now_ns.  Because of the fence, of two
  * backends that have just changed their claims, at least one sees both changes.
@@ -144,6 +154,8 @@ sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of
 		if (LOAD(shm->claims[slot].source) == source)
 			demand_add(of_source, memory, slot, true, now_ns);
 	}
+	memory->left_by_others = Min(left_by_others(memory, of_source, source_limit(memory)),
+								 left_by_others(memory, of_all, total_limit(memory)));
 	is_tight = is_mostly_taken(of_all->taken, total_limit(memory));
 	if (LOAD(*shm->memory_is_tight) != is_tight)
 		STORE(*shm->memory_is_tight, is_tight);
@@ -165,7 +177,7 @@ claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 		return false;
 	}
 	memory->claimed = total;
-	memory->gate.is_tight |= is_mostly_taken(total, memory->own_limit);
+	memory->gate.is_tight |= is_mostly_taken(total, memory->share);
 	return true;
 }
 
@@ -241,13 +253,13 @@ memory_give(MemoryBudget *budget, size_t bytes)
 
 /*
  * [session-14] New work leaves these fractions of the connection's limit and of all memory free.
- * Calls leave some because lock waiters and keep-alive streams need memory again and again.
+ * Calls leave some too, or waiting requests could hold all the memory that their responses need.
  */
 static const struct
 {
 	uint8_t own_divisor;
-	uint8_t shared_divisor; /* 0: none */
-} headroom[] = {[NEW_CALL] = {16, 0}, [NEW_KEEPALIVE] = {8, 32}, [NEW_LONG_LIVED] = {5, 16}};
+	uint8_t shared_divisor;
+} headroom[] = {[NEW_CALL] = {16, 64}, [NEW_KEEPALIVE] = {8, 32}, [NEW_LONG_LIVED] = {5, 16}};
 
 static bool
 memory_refuses_new(MemoryBudget *budget, NewWork work)
@@ -257,16 +269,9 @@ memory_refuses_new(MemoryBudget *budget, NewWork work)
 				   MEMORY_FREE + memory->own_limit - memory->own_limit / headroom[work].own_divisor;
 
 	/* Without a claim, a connection takes nothing from others. */
-	if (unlikely(headroom[work].shared_divisor != 0) && !refuses && memory->claimed > 0 &&
-		LOAD(*memory->shm->memory_is_tight) != 0)
-	{
-		uint64_t spare = memory->limit / headroom[work].shared_divisor;
-		Demand of_source, of_all;
-
-		sum_claims(memory, UINT64_MAX, &of_source, &of_all);
-		refuses = of_source.taken + spare > source_limit(memory) ||
-				  of_all.taken + spare > total_limit(memory);
-	}
+	if (unlikely(LOAD(*memory->shm->memory_is_tight) != 0) && memory->claimed > 0)
+		refuses |= memory->claimed + memory->limit / headroom[work].shared_divisor >
+				   memory->left_by_others;
 	memory->refused += refuses;
 	return refuses;
 }
@@ -375,7 +380,7 @@ session_memory_before_read(SessionMemory *memory)
 	if (unlikely(LOAD(*shm->memory_is_tight) != 0))
 		sum_claims(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
 	gate->is_tight =
-		LOAD(*shm->memory_is_tight) != 0 || is_mostly_taken(memory->claimed, memory->own_limit);
+		LOAD(*shm->memory_is_tight) != 0 || is_mostly_taken(memory->claimed, memory->share);
 	gate->window = Max(memory->limit / 4 / Max(live, 1), NET_WINDOW_MIN);
 
 	/* One read must not start more calls than there is memory for, if only to reject them. */
@@ -387,8 +392,7 @@ session_memory_before_read(SessionMemory *memory)
 bool
 session_memory_is_scarce(const SessionMemory *memory)
 {
-	return LOAD(*memory->shm->memory_is_tight) != 0 ||
-		   memory->claimed > memory->own_limit / 16 * 13;
+	return LOAD(*memory->shm->memory_is_tight) != 0 || memory->claimed > memory->share / 16 * 13;
 }
 
 bool
@@ -404,11 +408,17 @@ session_memory_is_overdrawn(const Shm *shm)
 	return taken > limit;
 }
 
+static uint64_t
+share_of(uint64_t limit, uint64_t least, uint64_t largest_request)
+{
+	return Min(limit, Max(Max(limit / 4, Min(limit / 2, least)), largest_request));
+}
+
 void
 session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 					uint64_t largest_request)
 {
-	uint64_t share = Max(Max(limit / 4, Min(limit / 2, SHARE_MIN)), largest_request);
+	uint64_t streams = share_of(limit, STREAM_SHARE_MIN, largest_request);
 
 	*memory = (SessionMemory){
 		.budget = {.take = memory_take,
@@ -422,8 +432,8 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.shm = shm,
 		.slot = slot,
 		.limit = limit,
-		.share = Min(limit, share),
-		.own_limit = Min(limit, share + share / 4),
+		.share = share_of(limit, SHARE_MIN, largest_request),
+		.own_limit = Min(limit, streams + streams / 4),
 	};
 	show_claim(memory, 0);
 }

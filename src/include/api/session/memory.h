@@ -57,8 +57,10 @@ typedef struct SessionMemory
 	Shm *shm;
 	uint32_t slot;
 	uint64_t limit;     /* for all backends together, before ShmLayout.request_loan */
-	uint64_t share;     /* what long-lived calls may fill */
-	uint64_t own_limit; /* 25% more, so that other calls still fit */
+	uint64_t share;     /* sizes a burst of calls: the announced stream limit, and throttling */
+	uint64_t own_limit; /* for long-lived streams and calls together */
+	/* What the limits of the source and the node left this backend at its last sum. */
+	uint64_t left_by_others;
 	uint64_t used;
 	uint64_t claimed; /* reserved bytes beyond MEMORY_FREE, as in SlotClaim.memory_taken */
 	uint64_t refused;

@@ -116,6 +116,31 @@ arena_blocks_do_not_overlap(void **state)
 }
 
 static void
+arena_rewinds_to_a_mark(void **state)
+{
+	TestBudget budget = budget_of(SIZE_MAX);
+	Arena arena;
+
+	(void) state;
+	arena_init(&arena, &budget.budget);
+	for (int round = 0; round < 500; round++)
+	{
+		size_t size = next_random(1u << next_random(17)), taken = budget.taken;
+		ArenaMark mark = arena_mark(&arena);
+
+		for (int i = next_random(8); i > 0; i--)
+			assert_non_null(arena_zalloc(&arena, next_random(1u << next_random(17))));
+		arena_rewind(&arena, &mark);
+		assert_int_equal(budget.taken, taken);
+		assert_ptr_equal(arena.next, mark.arena.next);
+		assert_non_null(arena_zalloc(&arena, size));
+		if (round % 10 == 9)
+			arena_destroy(&arena);
+	}
+	assert_int_equal(budget.taken, 0);
+}
+
+static void
 arena_of_nothing_has_distinct_addresses(void **state)
 {
 	Arena arena = {0};
@@ -412,6 +437,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(arena_blocks_do_not_overlap),
+		cmocka_unit_test(arena_rewinds_to_a_mark),
 		cmocka_unit_test(arena_of_nothing_has_distinct_addresses),
 		cmocka_unit_test(arena_keeps_within_its_budget),
 		cmocka_unit_test(arena_reset_keeps_a_small_chunk),

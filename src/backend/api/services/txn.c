@@ -494,23 +494,35 @@ typedef struct WriteTxn
 {
 	WriteAnswer answer;
 	Walk walk;
+	bool is_counted;
 } WriteTxn;
 
 static Status
 measure_written(RpcCall *call)
 {
 	WriteTxn *write = (WriteTxn *) call->measuring;
+	const Reply *reply = &write->answer.reply;
 	Maker maker;
-	Status status;
+	Status status = RUSD_OK;
 
-	/* After a wait the root is another one.  Finished nodes stay valid, but a cursor does not. */
 	if (!write->answer.measuring.is_sliced)
-		branches_restart(&write->walk.branches);
-	status = walk_choose(&write->walk);
+	{
+		write->walk = (Walk){.measuring = &write->answer.measuring,
+							 .snapshot = &write->answer.snapshot,
+							 .main = reply_main(reply)};
+		status = walk_prepare(&write->walk, call);
+		write->walk.branches.given = TXN_CHOICES;
+		write->walk.branches.given_bits = reply->value;
+	}
 	if (status == RUSD_OK)
-		status = make_answer(&write->walk, write->answer.reply.revision, &maker);
-	if (status != RUSD_AGAIN && status != RUSD_MEMORY_EXCEEDED)
+		status = walk_choose(&write->walk);
+	if (status == RUSD_OK)
+		status = make_answer(&write->walk, reply->revision, &maker);
+	if (status != RUSD_AGAIN && status != RUSD_MEMORY_EXCEEDED && !write->is_counted)
+	{
 		count_nodes(&write->walk);
+		write->is_counted = true;
+	}
 	if (status != RUSD_OK)
 		return status;
 	write->answer.parts = maker.parts;
@@ -525,11 +537,6 @@ write_replied(RpcCall *call, const Reply *reply)
 	WriteTxn *write = (WriteTxn *) call->measuring;
 
 	Check(call->held_revision != 0 || txn_answer_is_known(call->request));
-	write->walk.measuring = &write->answer.measuring;
-	write->walk.snapshot = &write->answer.snapshot;
-	write->walk.main = reply_main(reply);
-	write->walk.branches.given = TXN_CHOICES;
-	write->walk.branches.given_bits = reply->value;
 	write->answer.measure = measure_written;
 	return answer_write(call, reply, &write->answer);
 }
@@ -544,7 +551,7 @@ write_txn(RpcCall *call)
 	{
 		WriteTxn *write = arena_zalloc(&call->arena, sizeof(*write));
 
-		if (write == NULL || walk_prepare(&write->walk, call) != RUSD_OK)
+		if (write == NULL)
 			return RUSD_MEMORY_EXCEEDED;
 		call->measuring = &write->answer.measuring;
 	}

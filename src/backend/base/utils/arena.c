@@ -151,6 +151,27 @@ arena_zalloc(Arena *arena, size_t size)
 	return result;
 }
 
+ArenaMark
+arena_mark(const Arena *arena)
+{
+	return (ArenaMark){*arena, arena->chunks != NULL ? arena->chunks->next : NULL};
+}
+
+void
+arena_rewind(Arena *arena, const ArenaMark *mark)
+{
+	for (ArenaChunk *chunk = arena->chunks, *next; chunk != mark->second; chunk = next)
+	{
+		next = chunk->next;
+		if (chunk != mark->arena.chunks)
+			give_chunk(arena, chunk);
+	}
+	Assert(arena->taken == mark->arena.taken);
+	*arena = mark->arena;
+	if (arena->chunks != NULL)
+		arena->chunks->next = mark->second;
+}
+
 void
 arena_reset(Arena *arena)
 {

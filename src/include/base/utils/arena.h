@@ -100,6 +100,16 @@ extern void arena_init(Arena *arena, MemoryBudget *budget);
 /* The address is a multiple of 16, and differs for each call, even for 0 bytes. */
 extern void *arena_alloc(Arena *arena, size_t size);
 extern void *arena_zalloc(Arena *arena, size_t size);
+
+typedef struct ArenaMark
+{
+	Arena arena;
+	ArenaChunk *second; /* large allocations are inserted before it */
+} ArenaMark;
+
+extern ArenaMark arena_mark(const Arena *arena);
+/* Frees all that was allocated since the mark.  The arena must not have been reset meanwhile. */
+extern void arena_rewind(Arena *arena, const ArenaMark *mark);
 /* Frees everything, but may keep one small chunk, which the budget still counts. */
 extern void arena_reset(Arena *arena);
 /* Frees everything.  The arena may be used again. */

@@ -1,9 +1,10 @@
-"""What operators do around an archive: they stop nodes, forget a flag, and have small disks. One test mounts a tmpfs, so needs root.
+"""What operators do around an archive: they stop nodes, forget a flag, and have small disks. Some tests mount a tmpfs, so need root.
 
 test/cluster/archiving.py
 """
 from __future__ import annotations
 
+import glob
 import os
 import shutil
 import signal
@@ -275,3 +276,52 @@ def test_small_disk(program: str, place: str) -> None:
         check(not client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms, "there is an alarm")
         check(not node.logged("No space left"), "the disk was full")
         client.close()
+
+
+@pytest.mark.parametrize("interval", ["1s", "1h"], ids=["backups-fail", "parts-fail"])
+def test_full_archive_expires(program: str, ctl: str, place: str, interval: str) -> None:
+    """A lower --backup-keep frees space in an archive that takes no further file."""
+    archive = Archive(ctl, os.path.join(place, "archive"))
+    flags = ["--archive-dir=" + archive.place, *QUICK]
+    with Node(program, [*flags, "--backup-interval=1s", "--backup-keep=100"]) as node:
+        wait_until(lambda: put(node, b"a") and len(archive.files(".db")) > 3, "four backups", every=0.2)
+        node.stop()
+        oldest = archive.files(".db")[0]
+        with open(os.path.join(place, "filler"), "wb", buffering=0) as filler, pytest.raises(OSError, match="No space"):
+            while True:
+                filler.write(bytes(1 << 20))
+        node.flags = [*flags, "--backup-interval=" + interval, "--backup-keep=1"]
+        node.start()
+        put(node, b"b")
+        wait_until(lambda: oldest not in archive.files(".db"), "the surplus backups expire", every=0.1)
+        revision = put(node, b"c")
+        wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "archiving resumes", every=0.1)
+
+
+@pytest.mark.parametrize("lost", ["all", "first", "emptied", "directory"])
+def test_staged_files_deleted(program: str, ctl: str, lost: str) -> None:
+    """The operator frees space during an outage.  A backup replaces the files, even without a further write."""
+    with Node(program, start=False) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        staging, outage = os.path.join(node.stored, "archive"), os.path.join(node.directory, "outage")
+        node.flags = ["--archive-command=test ! -e %s && cp %%p %s/%%f" % (outage, archive.place), "--backup-interval=1h", *QUICK]
+        node.start()
+        archive.wait_for_backup(node)
+        put(node, b"a")
+        archive.wait_for("a")
+        os.mkdir(outage)
+
+        def waiting() -> list[str]:
+            return sorted(glob.glob(staging + "/*.part"))
+        for count, key in enumerate([b"b", b"c"]):
+            put(node, key)
+            wait_until(lambda count=count: len(waiting()) > count, "a part waits", every=0.1)
+        for part in waiting()[:1 if lost == "first" else None]:
+            os.truncate(part, 0) if lost == "emptied" else os.unlink(part)
+        if lost == "directory":
+            shutil.rmtree(staging)
+        os.rmdir(outage)
+        wait_until(lambda: len(archive.files(".db")) > 1, "a new backup", every=0.1)
+        reports(node)
+        with restored(archive, program) as copy:
+            assert keys_of(copy) == [b"a", b"b", b"c"]

@@ -450,6 +450,33 @@ a_backup_beyond_all_parts_is_not_trusted_at_startup(void **state)
 }
 
 static void
+expire_in_check(uint32_t keep)
+{
+	own_settings.keep = keep;
+	own_place.file = NULL;
+	assert_int_equal(destination_run(&own_place, &(Job){.kind = SEND_CHECK, .expires = true}),
+					 SEND_DONE);
+}
+
+static void
+expiry_without_a_new_backup_keeps_one_that_restores(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
+	for (int i = 1; i <= 3; i++)
+		make_file(path_of(backup_at((uint64_t) i)), (4 - i) * DAY);
+	corrupt_third();
+	/* This one may stem from before a rollback. */
+	make_file(path_of(backup_at(12)), 0);
+	own_view = (ArchiveView){.pause_ns = 0};
+	expire_in_check(3);
+	assert_true(is_there(backup_at(1)));
+	expire_in_check(1);
+	assert_false(is_there(backup_at(1)));
+	assert_true(is_there(backup_at(2)));
+}
+
+static void
 listing_and_expiry_are_bounded(void **state)
 {
 	const uint64_t count = 2 * ARCHIVED_PARTS_MAX + 10;
@@ -466,7 +493,7 @@ listing_and_expiry_are_bounded(void **state)
 	assert_true(archived_list(&own_place.storage, "", &newest));
 	assert_int_equal(newest.count, ARCHIVED_PARTS_MAX + 1);
 	assert_int_equal(archived_reach(&newest, count - ARCHIVED_PARTS_MAX), count);
-	assert_true(archived_expire(&own_place.storage, "", NS_PER_S, 1));
+	assert_true(archived_expire(&own_place.storage, "", NS_PER_S, 1, 0));
 	assert_true(archived_list(&own_place.storage, "", &left));
 	assert_int_equal(left.count, 4);
 	free(newest.files);
@@ -490,6 +517,7 @@ main(void)
 		TEST(an_old_empty_part_is_a_gap),
 		TEST(an_archive_ahead_of_the_leader_is_refused),
 		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
+		TEST(expiry_without_a_new_backup_keeps_one_that_restores),
 		TEST(listing_and_expiry_are_bounded),
 	};
 

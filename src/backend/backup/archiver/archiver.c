@@ -78,8 +78,12 @@ set_gauge(Gauge gauge, uint64_t value)
 static void
 scan_queue(void)
 {
+	uint64_t next_index = archiver.facts.queue.next_index;
 	Status status = archive_queue_scan(my_fs, &archiver.facts.queue);
 
+	/* Whoever deleted staged parts may have deleted this record too. */
+	if (archiver.facts.queue.next_index < next_index)
+		process.saved_lineage = (Lineage){.count = 0};
 	process.scan_fails = status != RUSD_OK;
 	if (status != RUSD_OK)
 		archiver_fail("could not read the archive staging directory", status);
@@ -152,7 +156,7 @@ make_parts(void)
 	}
 	if (parts_take_gap(process.parts))
 		schedule_request(&archiver.schedule);
-	if (finished)
+	if (finished || process.part_fails)
 		scan_queue();
 	if (status == RUSD_OK)
 		note_unmarked(parts_unmarked(process.parts));
@@ -180,6 +184,9 @@ finish_job(Lane lane, SendResult result, bool has_view)
 	lanes_finish(&archiver, lane, result, has_view ? view : NULL);
 	save_state();
 	count(my_area, COUNTER_ARCHIVE_FAILED, result == SEND_FAILED || result == SEND_FOREIGN);
+	/* Staged files may have been deleted to free space. */
+	if (result == SEND_FAILED || result == SEND_FOREIGN)
+		scan_queue();
 	if (result != SEND_DONE || job->file_count == 0)
 		return;
 	if (*config.archive_command == '\0' &&

@@ -144,6 +144,7 @@ typedef struct ArchiveQueue
 	uint64_t part_bytes; /* `bytes` without the backup */
 	/* The index of the first entry that is in no part yet, or 0 if no part was ever made here. */
 	uint64_t next_index;
+	uint64_t done_index; /* the end of the last part that was copied or discarded, or 0 */
 } ArchiveQueue;
 
 /* Creates archive/, and removes unfinished files. */
@@ -293,6 +294,7 @@ typedef struct Job
 	char name[QUEUE_NAME_BYTES]; /* of the first file, or "" */
 	ArchivedFile files[BATCH_PARTS_MAX];
 	uint32_t file_count;
+	bool expires; /* a check that also applies the retention */
 	uint64_t history_id;
 	uint64_t began_ns;
 	uint64_t limit_ns; /* 0: the job is to be cancelled */

@@ -340,8 +340,9 @@ destination_expire(Destination *place)
 	view->expiry_fails =
 		view->chain.read_failures == 0 && settings->keep != 0 && settings->interval_ns != 0;
 	for (int attempt = 0; attempt < EXPIRY_ATTEMPTS && view->expiry_fails; attempt++)
-		view->expiry_fails = !archived_expire(&place->storage, view->history.name,
-											  settings->interval_ns, settings->keep);
+		view->expiry_fails =
+			!archived_expire(&place->storage, view->history.name, settings->interval_ns,
+							 settings->keep, view->chain.unproven.last_index);
 	if (view->expiry_fails)
 		log_warn("could not remove expired archive files: allow deletions, or set --backup-keep=0",
 				 LOG_TEXT("error", place->storage.message));
@@ -418,7 +419,13 @@ SendResult
 destination_run(Destination *place, const Job *job)
 {
 	if (job->kind == SEND_CHECK)
-		return destination_check(place);
+	{
+		SendResult result = destination_check(place);
+
+		return result == SEND_DONE && job->expires && !place->is_held && place->view->chain.is_own
+				   ? destination_expire(place)
+				   : result;
+	}
 	if (job->kind == SEND_PARTS)
 		return destination_copy_parts(place, job->files, job->file_count);
 	if (job->kind == SEND_BACKUP)

@@ -27,6 +27,8 @@
 /* A member campaigns once the archive has failed this often [archive-15]. */
 #define HOLD_FAILURES 3
 #define HOLD_CHECK_NS (5 * NS_PER_S)
+/* While space may be lacking, checks apply the retention this often. */
+#define EXPIRY_PAUSE_NS (60 * NS_PER_S)
 /* The longest wait for the check that confirms a gap. */
 #define GAP_CHECK_NS (5 * NS_PER_S)
 /* For a read without progress.  Some back ends first load a whole listing, so retries wait longer. */
@@ -142,6 +144,40 @@ find_excess(const Archiver *archiver, char name[QUEUE_NAME_BYTES])
 		return false;
 	memcpy(name, queue->has_backup ? queue->backup : queue->oldest, QUEUE_NAME_BYTES);
 	return queue->has_backup ? is_short : queue->files > 0 && facts->disk_is_full;
+}
+
+/* [archive-2]  A staged file that was deleted is replaced by a backup, like a discarded one. */
+static void
+notice_deletions(Archiver *archiver)
+{
+	const ArchiveQueue *queue = &archiver->facts.queue;
+	bool is_lost = queue->next_index < archiver->staged.next_index ||
+				   (archiver->staged.has_backup && !queue->has_backup);
+
+	archiver->staged.next_index = queue->next_index;
+	archiver->staged.has_backup = queue->has_backup;
+	archiver->staged.covered_index = Max(archiver->staged.covered_index, queue->backup_index);
+	/* Where the archive can be read, a check finds such a gap, unless another member has filled it. */
+	if (!has_checks(archiver) && queue->part_count > 0 && queue->done_index != 0 &&
+		archiver->schedule.taking_ns == 0 &&
+		queue->parts[0].first_index > Max(queue->done_index, archiver->staged.covered_index) + 1)
+	{
+		archiver->staged.covered_index = queue->parts[0].first_index - 1;
+		is_lost = true;
+	}
+	if (!is_lost || archiver->schedule.backup_ns == BACKUP_IS_REQUESTED)
+		return;
+	log_warn("files that awaited archiving are missing: taking a backup");
+	schedule_request(&archiver->schedule);
+}
+
+/* [archive-7]  Any failure to stage or copy a file may be for lack of space in the archive. */
+static bool
+may_lack_space(const Archiver *archiver)
+{
+	return archiver->fails[SEND_PARTS] || archiver->fails[SEND_BACKUP] ||
+		   archiver->fails[SEND_HEARTBEAT] || archiver->schedule.attempts.is_failing ||
+		   archiver->facts.staging_fails || archiver->facts.disk_is_full;
 }
 
 /* ---- what to send ---- */
@@ -313,7 +349,12 @@ begin_job(Archiver *archiver, Job *job, SendJob kind)
 						 (strstr(job->name, PACKED_SUFFIX) != NULL ? PACKED_RATIO_MAX : 1);
 	if (kind != SEND_CHECK)
 		return;
-	archiver->view.doubts += archiver->outdated_ns != 0;
+	job->expires = archiver->settings.keep != 0 && archiver->settings.interval_ns != 0 &&
+				   may_lack_space(archiver) && job->began_ns >= archiver->expire_at_ns;
+	/* The retention reads a backup to verify it. */
+	if (job->expires)
+		job->limit_ns += archiver->view.chain.base.bytes * BYTE_LIMIT_NS;
+	archiver->view.doubts += archiver->outdated_ns != 0 || job->expires;
 	archiver->checked.reach = archiver->view.chain.reach;
 	archiver->checked.sent_index = sent_index(queue);
 	archiver->checked.doubts = archiver->view.doubts;
@@ -329,6 +370,7 @@ lanes_next(Archiver *archiver)
 		!facts->is_stopping && find_excess(archiver, discard.name) ? discard.name : NULL;
 	bool is_busy = archiver->hold == ARCHIVE_HOLD_CHECKING;
 
+	notice_deletions(archiver);
 	if (facts->has_identity)
 		lineage_note_parent(&archiver->view.lineage, facts->identity.history.id,
 							facts->identity.history.parent);
@@ -442,6 +484,8 @@ on_check_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 	if (!archiver->view.chain.is_own)
 		return;
 	archiver->is_foreign = false;
+	if (job->expires)
+		archiver->expire_at_ns = now_ns + EXPIRY_PAUSE_NS;
 	archiver->slow_check_s =
 		(uint32_t) Max(3 * (now_ns - job->began_ns) / NS_PER_S + 1, archiver->slow_check_s) - 1;
 	archiver->check_at_ns = now_ns + check_interval_ns(archiver);
@@ -475,6 +519,7 @@ on_done(Archiver *archiver, const Job *job, uint64_t now_ns)
 	else if (job->kind == SEND_BACKUP)
 	{
 		schedule_note_copied(&archiver->schedule);
+		archiver->staged.has_backup = false;
 		archiver->backlog_index = 0;
 		archiver->outdated_ns = has_checks(archiver) ? now_ns : 0;
 	}

@@ -43,6 +43,14 @@ typedef struct Archiver
 	bool is_foreign;   /* the archive was refused, and not accepted since */
 	uint32_t requests; /* for positions->archive_requests */
 	uint64_t discard_at_ns;
+	uint64_t expire_at_ns;
+	/* What the queue had, so that the deletion of a staged file is noticed. */
+	struct
+	{
+		uint64_t next_index;
+		uint64_t covered_index; /* by a backup that was staged or requested */
+		bool has_backup;
+	} staged;
 	/* The state when the running check began. */
 	struct
 	{

@@ -120,22 +120,31 @@ scan_file(void *arg, const char *name)
 	char path[PATH_BYTES];
 	int file;
 
-	if (is_part || parse_done(name, &found.last_index))
+	if (parse_done(name, &found.last_index))
+	{
+		queue->done_index = Max(queue->done_index, found.last_index);
 		queue->next_index = Max(queue->next_index, found.last_index + 1);
+	}
 	if (!is_part && !parse_staged_backup(name, &found.last_index))
 		return;
 	/* An unreadable file stays in the queue, so that its copy fails loudly. */
 	file = fs->open(fs, queue_path(path, name), O_RDONLY);
 	if (file >= 0)
 	{
-		found.bytes = (uint64_t) Max(fs->size(fs, file), 0);
+		int64_t size = fs->size(fs, file);
+
+		found.bytes = (uint64_t) Max(size, 0);
 		fs->close(fs, file);
+		/* A file that was emptied to free space counts as deleted. */
+		if (size == 0 && fs->unlink(fs, path) == 0)
+			return;
 	}
 	queue->files++;
 	queue->bytes += found.bytes;
 	keep_oldest(queue->oldest, name);
 	if (is_part)
 	{
+		queue->next_index = Max(queue->next_index, found.last_index + 1);
 		queue->part_bytes += found.bytes;
 		keep_oldest_part(queue, found);
 		return;
@@ -152,6 +161,8 @@ archive_queue_scan(FileOps *fs, ArchiveQueue *queue)
 
 	*queue = (ArchiveQueue){.files = 0};
 	result = fs->list(fs, ARCHIVE_FOLDER, scan_file, &scan);
+	if (result == -ENOENT)
+		return archive_queue_open(fs);
 	return result < 0 ? fs_status(result) : RUSD_OK;
 }
 

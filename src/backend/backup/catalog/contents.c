@@ -262,7 +262,7 @@ archived_is_intact(Storage *storage, const char *directory, const ArchivedFile *
 
 /*
  * Returns the index of the newest intact backup that is at least keep - 1 intervals older than the
- * newest one, or 0 if there is none.
+ * newest one, or 0 if there is none, or if nothing lies before it.
  *
  * The time between two backups counts as one interval at most, so at least `keep` backups stay.  A
  * clock that was set forward looks like a long pause, so the first such pause does not count at
@@ -270,19 +270,22 @@ archived_is_intact(Storage *storage, const char *directory, const ArchivedFile *
  */
 static uint64_t
 archived_window_start(Storage *storage, const char *directory, const ArchivedFiles *listed,
-					  uint64_t interval_ns, uint32_t keep)
+					  uint64_t interval_ns, uint32_t keep, uint64_t unproven_index)
 {
-	uint64_t earliest_ns = 0;
+	uint64_t earliest_ns = 0, lowest_index = UINT64_MAX;
 	uint64_t intervals = 0, rest_ns = 0;
 	bool has_paused = false;
 
 	Assert(interval_ns != 0 && keep != 0);
+	for (uint32_t i = 0; i < listed->count; i++)
+		lowest_index = Min(lowest_index, listed->files[i].last_index);
 	for (uint32_t i = listed->count; i > 0; i--)
 	{
 		const ArchivedFile *file = &listed->files[i - 1];
 		uint64_t step_ns;
 
-		if (!archived_is_whole_backup(file))
+		if (!archived_is_whole_backup(file) || file->last_index == unproven_index ||
+			file->last_index == lowest_index)
 			continue;
 		step_ns = earliest_ns - Min(earliest_ns, file->stored_ns);
 		earliest_ns = earliest_ns == 0 ? file->stored_ns : Min(earliest_ns, file->stored_ns);
@@ -324,7 +327,8 @@ archived_remove_before(Storage *storage, const char *directory, const ArchivedFi
 }
 
 bool
-archived_expire(Storage *storage, const char *directory, uint64_t interval_ns, uint32_t keep)
+archived_expire(Storage *storage, const char *directory, uint64_t interval_ns, uint32_t keep,
+				uint64_t unproven_index)
 {
 	uint64_t start = 0, from_index = 0;
 	bool good;
@@ -335,7 +339,8 @@ archived_expire(Storage *storage, const char *directory, uint64_t interval_ns, u
 
 		good = archived_list(storage, directory, &listed);
 		if (good && start == 0)
-			start = archived_window_start(storage, directory, &listed, interval_ns, keep);
+			start = archived_window_start(storage, directory, &listed, interval_ns, keep,
+										  unproven_index);
 		good = good && archived_remove_before(storage, directory, &listed, start);
 		from_index = start;
 		for (uint32_t i = 0; i < listed.count && listed.is_partial; i++)

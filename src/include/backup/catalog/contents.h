@@ -66,9 +66,12 @@ extern const ArchivedFile *archived_newest_backup(const ArchivedFiles *listed);
 /* Returns the last index that the listed parts reach from `index` without a gap. */
 extern uint64_t archived_reach(const ArchivedFiles *listed, uint64_t index);
 
-/* Removes what lies before a recovery window of `keep` - 1 intervals [archive-7]. */
+/*
+ * Removes what lies before a recovery window of `keep` - 1 intervals [archive-7].  A backup at
+ * `unproven_index` may be of another history, so it does not count.
+ */
 extern bool archived_expire(Storage *storage, const char *directory, uint64_t interval_ns,
-							uint32_t keep);
+							uint32_t keep, uint64_t unproven_index);
 
 /* Makes room for one more item in the array at *list, which has `count`. */
 extern bool catalog_grow(void *list, uint32_t count, size_t size);

@@ -12,6 +12,7 @@
 #include "base/format/entry.h"
 #include "base/format/part.h"
 #include "base/ipc/positions.h"
+#include "base/ipc/root.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/recovery.h"
@@ -39,6 +40,7 @@ struct Parts
 	WalReader *reader;   /* NULL if there is none */
 	uint64_t next_index; /* of the next entry to read; 0: not known yet */
 	int file;            /* of the unfinished part, or -1 if it has no file yet */
+	uint32_t level;      /* the cluster's, after the last entry that was read; 0: not known */
 	PartHeader header;
 	uint8_t *buffer; /* records that are not in the file yet */
 	size_t length;
@@ -166,6 +168,7 @@ skip_to(Parts *parts, uint64_t index)
 			  LOG_UNSIGNED("first-index", parts->next_index),
 			  LOG_UNSIGNED("last-index", index - 1));
 	parts->has_gap = true;
+	parts->level = 0;
 	parts->next_index = index;
 	begin_part(parts);
 	return RUSD_OK;
@@ -275,6 +278,23 @@ parts_unmarked(const Parts *parts)
 	return parts->unmarked;
 }
 
+/*
+ * [archive-19]  Returns the cluster's level before this entry, or 0 while the applier is too far
+ * behind to know it.  The applier may also be ahead, so its level alone would differ between members.
+ */
+static uint32_t
+level_before(Shm *shm, uint64_t index)
+{
+	RootState root;
+	uint32_t level;
+
+	shm_root_read(shm, &root);
+	level = atomic_load(&shm->root->level);
+	if (index <= atomic_load(&shm->root->level_index))
+		return atomic_load(&shm->root->previous_level);
+	return level == RUSD_LEVEL || root.applied_index + 1 >= index ? level : 0;
+}
+
 /* Adds the record that copy_record() has put into the buffer. */
 static Status
 add_record(Parts *parts, bool *ends)
@@ -283,6 +303,13 @@ add_record(Parts *parts, bool *ends)
 		(const WalRecordHeader *) (const void *) (parts->buffer + parts->length);
 	const uint8_t *payload = (const uint8_t *) (record + 1);
 
+	if (parts->level == 0 && (parts->level = level_before(parts->shm, record->index)) == 0)
+		return RUSD_AGAIN;
+	if (record->kind == ENTRY_LEVEL)
+		parts->level =
+			Max(parts->level,
+				((const EntryLevel *) (const void *) (payload + sizeof(EntryHeader)))->level);
+	part_set_level(&parts->header, parts->level);
 	part_add(&parts->header, record, payload);
 	if (record->kind == ENTRY_POINT)
 		parts->unmarked = 0;
@@ -322,8 +349,9 @@ consume_record(Parts *parts, uint64_t limit, uint64_t *consumed, bool *ends)
 		if (status != RUSD_OK)
 			return status;
 	}
-	*consumed += record.header.length;
-	return add_record(parts, ends);
+	status = add_record(parts, ends);
+	*consumed += status != RUSD_AGAIN ? record.header.length : 0;
+	return status;
 }
 
 Status
@@ -369,6 +397,7 @@ parts_step(Parts *parts, bool *finished)
 		/* Restart the current part at the same first entry. */
 		if (parts->header.first_index != 0)
 			parts->next_index = parts->header.first_index;
+		parts->level = 0;
 		close_reader(parts);
 		close_part_file(parts);
 		/* Removes the unfinished file, because the disk may be full. */

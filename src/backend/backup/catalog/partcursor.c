@@ -88,7 +88,8 @@ part_load(Archive *archive, const ArchivedFile *file, bool is_whole, bool is_pre
 		return RUSD_OK;
 	status = archive_read(archive, name, 0, bytes, *part);
 	if (status == RUSD_OK && (fault = part_fault(file, *part, is_whole)) != NULL)
-		status = archive_fail(archive, RUSD_DAMAGED, name, "%s", fault);
+		status = archive_fail(archive, fault == part_too_new ? RUSD_INVALID : RUSD_DAMAGED, name,
+							  "%s", fault);
 	if (status != RUSD_OK)
 	{
 		free(*part);

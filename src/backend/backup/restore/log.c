@@ -263,6 +263,22 @@ is_told_too_late(const Replay *replay, const WalRecordHeader *record)
 	return false;
 }
 
+/* [restore-17] */
+static Status
+restore_replay_check_level(const Restore *restore, const WalRecordHeader *record)
+{
+	EntryLevel entry = {.level = 0};
+
+	if (record->kind == ENTRY_LEVEL && record->length >= sizeof(EntryHeader) + sizeof(entry))
+		memcpy(&entry, (const uint8_t *) (record + 1) + sizeof(EntryHeader), sizeof(entry));
+	if (entry.level <= RUSD_LEVEL)
+		return RUSD_OK;
+	return restore_fail(restore, RUSD_INVALID,
+						"WAL entry %" PRIx64 " raises the feature level to %" PRIu32
+						": use a later version of rusd",
+						record->index, entry.level);
+}
+
 static Status
 restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 {
@@ -273,10 +289,14 @@ restore_replay_apply(Replay *replay, const WalRecordHeader *record)
 		is_left_out(record->kind) || is_told_too_late(replay, record) ? ENTRY_EMPTY : record->kind;
 	size_t length = kind == record->kind ? record->length : sizeof(EntryHeader);
 	Status verdict;
-	/* If the old cluster refused this entry, the store refuses it again.  That is no failure. */
-	Status status = restore_entry(restore, kind, (Bytes){payload, length}, &verdict);
-	int64_t revision = store_root(restore->store)->revision;
+	Status status = restore_replay_check_level(restore, record);
+	int64_t revision;
 
+	if (status != RUSD_OK)
+		return status;
+	/* If the old cluster refused this entry, the store refuses it again.  That is no failure. */
+	status = restore_entry(restore, kind, (Bytes){payload, length}, &verdict);
+	revision = store_root(restore->store)->revision;
 	if (status == RUSD_OK)
 		status = note_removal(replay, record);
 	if (status != RUSD_OK)

@@ -245,10 +245,15 @@ static Status
 restore_set_level(Restore *restore)
 {
 	EntryLevel level = {.level = RUSD_LEVEL};
-	Status verdict;
+	uint64_t index = restore->index;
+	Status verdict, status;
 
-	return restore_apply(restore, ENTRY_LEVEL, (Bytes){(const uint8_t *) &level, sizeof(level)},
-						 NULL, 0, &verdict);
+	/* The level must precede the new Raft log, which a replay may begin at a lower index. */
+	restore->index = 0;
+	status = restore_apply(restore, ENTRY_LEVEL, (Bytes){(const uint8_t *) &level, sizeof(level)},
+						   NULL, 0, &verdict);
+	restore->index = index + 1;
+	return status;
 }
 
 /* Some statuses say nothing by themselves. */

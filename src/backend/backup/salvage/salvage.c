@@ -123,6 +123,9 @@ read_part(Salvage *salvage, PartCursor *cursor)
 	PartHeader *part;
 	Status status = part_cursor_read(cursor, true, &part);
 
+	/* [restore-17] A later version can read it, so its entries are not lost. */
+	if (status == RUSD_INVALID)
+		return report_error(NULL, "%s", archive->message);
 	if (status != RUSD_OK)
 	{
 		report_finding((Finding){.kind = status == RUSD_DAMAGED ? FINDING_CORRUPT : FINDING_NOTE,

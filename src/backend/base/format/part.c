@@ -16,6 +16,8 @@
 
 static const uint8_t zeros[8];
 
+const char part_too_new[] = "written by a later version of rusd";
+
 /* ---- names ---- */
 
 uint64_t
@@ -126,6 +128,12 @@ part_add(PartHeader *header, const WalRecordHeader *record, const uint8_t *paylo
 	header->records_crc = crc32c(header->records_crc, zeros, padding);
 }
 
+void
+part_set_level(PartHeader *header, uint32_t level)
+{
+	header->version = level < LEVEL_IN_PARTS ? PART_VERSION : level;
+}
+
 static uint32_t
 part_header_crc(const PartHeader *header)
 {
@@ -164,8 +172,9 @@ part_validate_header(const PartHeader *header, size_t length)
 		return "not a WAL archive part";
 	if (header->crc != part_header_crc(header))
 		return "header is corrupt";
-	if (header->version != PART_VERSION)
-		return "written by a later version of rusd";
+	if (header->version != PART_VERSION &&
+		(header->version < LEVEL_IN_PARTS || header->version > RUSD_LEVEL))
+		return part_too_new;
 	if (length - sizeof(*header) < header->records_bytes)
 		return "file is truncated";
 	if (length - sizeof(*header) > header->records_bytes)
@@ -216,6 +225,7 @@ part_validate(Bytes bytes)
 	error = validate_records(&computed, records);
 	if (error != NULL)
 		return error;
+	computed.version = header->version;
 	computed.records_bytes = header->records_bytes;
 	computed.records_crc = header->records_crc;
 	part_seal(&computed);

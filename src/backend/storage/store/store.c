@@ -101,7 +101,7 @@ store_create(Shm *shm, const ClockOps *clock, PageAccess access, const RootState
 		store_destroy(store);
 		return status;
 	}
-	atomic_store_explicit(&shm->root->level, store->level, memory_order_release);
+	level_publish(store);
 	shm_history_write(shm, &store->lineage);
 	lock_table_open(store);
 	tell_follows(store);
@@ -167,7 +167,7 @@ store_publish(Store *store)
 	state->revisions = store->revisions.root;
 	state->system = store->system.root;
 	fill_counts(store);
-	atomic_store_explicit(&store->shm->root->level, store->level, memory_order_release);
+	level_publish(store);
 	if ((state->alarms & ROOT_FOLLOWS) != 0)
 		tell_follows(store);
 	auth_tell(store, state->number);

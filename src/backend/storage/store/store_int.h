@@ -152,10 +152,12 @@ struct Store
 	bool checks_budgets;     /* the entry being applied has ENTRY_CHECKS_BUDGETS */
 	int64_t remains_checked; /* the last compaction that store_check_remains() examined */
 	uint64_t member_id;
-	Interests *interests; /* the readers to inform of changed keys, or NULL if there are none */
-	uint32_t level;       /* the level of the cluster (cluster.c) */
-	RootHistory lineage;  /* cluster.c */
-	Layout layout;        /* of that level */
+	Interests *interests;    /* the readers to inform of changed keys, or NULL if there are none */
+	uint32_t level;          /* the level of the cluster (cluster.c) */
+	uint32_t previous_level; /* see ShmRoot */
+	uint64_t level_index;
+	RootHistory lineage; /* cluster.c */
+	Layout layout;       /* of that level */
 	/* The revision at which the layout began to link versions.  0: it does not. */
 	int64_t turned;
 	AuthRecord auth;   /* the record of the trees being built */
@@ -635,6 +637,7 @@ extern Status lineage_load(Store *store);
 
 /* Reads the level from the trees that were opened. */
 extern Status level_load(Store *store);
+extern void level_publish(const Store *store);
 /* Reads the layout from the trees, because a snapshot is also read before the applier runs. */
 extern Status level_layout(const Snapshot *snapshot, Layout *layout);
 extern Status level_of(const Snapshot *snapshot, uint32_t *level);

@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 18
+#define RUSD_LEVEL 19
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
@@ -78,6 +78,8 @@ typedef enum EntryKind
 #define LEVEL_DENSE 17
 /* The level from which entries have a user tag, and the store logs restrictions (store/auth.h). */
 #define LEVEL_RESTRICTIONS 18
+/* The level from which WAL parts state their level (format/part.h). */
+#define LEVEL_IN_PARTS 19
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write

@@ -14,6 +14,7 @@
 #include "base/format/walformat.h"
 
 #define PART_MAGIC 0x54524150 /* "PART" */
+/* The version of parts below LEVEL_IN_PARTS.  Later ones have the level after their last entry. */
 #define PART_VERSION 1
 
 /*
@@ -53,8 +54,13 @@ StaticAssert(sizeof(PartHeader) == 96, "disk format");
 extern void part_begin(PartHeader *header, uint64_t cluster_id);
 /* The index of the record must be one higher than that of the previous record. */
 extern void part_add(PartHeader *header, const WalRecordHeader *record, const uint8_t *payload);
+/* Only programs that know this feature level will then accept the part. */
+extern void part_set_level(PartHeader *header, uint32_t level);
 /* Fills in the checksum of the header.  Call this after the last part_add(). */
 extern void part_seal(PartHeader *header);
+
+/* The error for an intact header with a level above RUSD_LEVEL. */
+extern const char part_too_new[];
 
 /* Returns NULL if the file is valid, or else an error message.  bytes.data must be 8-aligned. */
 extern const char *part_validate(Bytes bytes);

@@ -94,6 +94,9 @@ typedef struct ShmRoot
 	cache_aligned _Atomic uint64_t oldest_allowed_root;
 	/* The cluster's RUSD_LEVEL, stored before the first root that has it.  0: not known yet. */
 	_Atomic uint32_t level;
+	/* From LEVEL_IN_PARTS, and stored before `level`: the level before it, and the raising entry. */
+	_Atomic uint32_t previous_level;
+	_Atomic uint64_t level_index;
 	/* What the applier has durably written to RUSD_VERSION since the start, or 0. */
 	_Atomic uint32_t directory_version;
 	/* The flag ROOT_FOLLOWS of the newest root.  A process that reads it here needs no root. */

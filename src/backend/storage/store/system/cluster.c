@@ -23,15 +23,28 @@
 typedef struct LevelRecord
 {
 	uint32_t level;
-	uint32_t reserved;
-	int64_t turned; /* Store.turned */
+	uint32_t previous; /* Store.previous_level */
+	int64_t turned;    /* Store.turned */
+	uint64_t index;    /* Store.level_index */
 } LevelRecord;
 
 /* In the unlinked layout the record has only the level. */
 static size_t
 record_length(uint32_t level)
 {
-	return layout_at_level(level).links ? sizeof(LevelRecord) : sizeof(uint32_t);
+	if (level >= LEVEL_IN_PARTS)
+		return sizeof(LevelRecord);
+	return layout_at_level(level).links ? offsetof(LevelRecord, index) : sizeof(uint32_t);
+}
+
+void
+level_publish(const Store *store)
+{
+	ShmRoot *root = store->shm->root;
+
+	atomic_store_explicit(&root->previous_level, store->previous_level, memory_order_relaxed);
+	atomic_store_explicit(&root->level_index, store->level_index, memory_order_relaxed);
+	atomic_store_explicit(&root->level, store->level, memory_order_release);
 }
 
 static void
@@ -58,6 +71,11 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 	 */
 	if (entry.level <= store->level)
 		return RUSD_OK;
+	if (entry.level >= LEVEL_IN_PARTS)
+	{
+		store->previous_level = store->level;
+		store->level_index = store->index;
+	}
 	store->level = entry.level;
 	store->auth_is_told = false; /* RootAuth depends on the level */
 	choose_layout(store);
@@ -69,9 +87,9 @@ apply_level(Store *store, const EntryBody *body, ApplyResult *result)
 					 "revision frees space",
 					 LOG_UNSIGNED("revision", (uint64_t) store->turned));
 		/* Reads and estimates for the next entry need it.  Other levels are told with the next root. */
-		atomic_store_explicit(&store->shm->root->level, store->level, memory_order_release);
+		level_publish(store);
 	}
-	record = (LevelRecord){.level = store->level, .turned = store->turned};
+	record = (LevelRecord){store->level, store->previous_level, store->turned, store->level_index};
 	return system_put(store, LEVEL_RECORD, (Bytes){0},
 					  (Bytes){(const uint8_t *) &record, record_length(store->level)});
 }
@@ -120,6 +138,8 @@ level_load(Store *store)
 	store_building(store, &snapshot);
 	status = level_read_record(&snapshot, &record);
 	store->level = record.level;
+	store->previous_level = record.previous;
+	store->level_index = record.index;
 	store->turned = record.turned;
 	choose_layout(store);
 	/*

@@ -1,4 +1,4 @@
-"""Archives with several histories in MinIO, across an upgrade and a rollback.
+"""Archives of earlier releases in MinIO, and several histories across an upgrade and a rollback.
 
 test/cluster/archive_versions.py
 """
@@ -9,19 +9,43 @@ import pytest
 from auto import AUTO, lose_volume
 from node import wait_until
 from s3setup import minio, shell  # noqa: F401
-from upgrade import LAST, released
+from upgrade import LAST, LEVEL_15, PREVIOUS, released
 
 pytestmark = pytest.mark.long
 
 REMOTE = "s3:backups/shop"
 
 
-@pytest.mark.parametrize("commit", ["f6b53d1", "ea38ccd"])
-def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
-    node, kept = shell.node, []
+def make_bucket(shell, minio):  # noqa: F811
     shell.run("""export RCLONE_CONFIG=$PWD/rclone.conf
         rclone config create s3 s3 provider=Minio endpoint=%s access_key_id=$ADMIN_USER secret_access_key=$ADMIN_PASSWORD
         rclone mkdir s3:backups""" % minio)
+
+
+@pytest.mark.parametrize("commit", [PREVIOUS, LEVEL_15])
+def test_releases_without_buckets(shell, minio, program, commit):  # noqa: F811
+    """Their --archive-dir restores as it is, and from a copy in a bucket."""
+    node, archive = shell.node, shell.top / "archive"
+    make_bucket(shell, minio)
+    archive.mkdir()
+    node.program, node.flags = released(commit), ["--archive-dir=%s" % archive, "--archive-timeout=1s", "--backup-interval=1h"]
+    node.start()
+    wait_until(lambda: list(archive.glob("*.db")), "a backup", every=0.1)
+    shell.run("rusdctl put replayed value")
+    wait_until(lambda: any(b"replayed" in part.read_bytes() for part in archive.glob("*.part")), "a part", every=0.1)
+    node.program, node.flags = program, []
+    for source in "--archive archive", "--archive-remote " + REMOTE:
+        lose_volume(node)
+        shell.run("rclone copy archive %s; rusdctl snapshot restore %s --data-dir %s --initial-cluster default=http://127.0.0.1:%d "
+                  "--initial-advertise-peer-urls http://127.0.0.1:%d" % (REMOTE, source, node.data, node.peer, node.peer))
+        node.start()
+        assert shell.run("rusdctl get replayed --print-value-only") == "value\n"
+
+
+@pytest.mark.parametrize("commit", ["f6b53d1", LAST])
+def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
+    node, kept = shell.node, []
+    make_bucket(shell, minio)
 
     def save(key):
         revision = json.loads(shell.run("rusdctl put -w json %s value" % key))["header"]["revision"]
@@ -50,17 +74,18 @@ def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
     first = save("first")
     add_two_histories(released(commit), "old")
     assert len(shell.run("rclone lsf --dirs-only " + REMOTE).split()) == 3
-    add_two_histories(program, "new")
+    node.stop()
+    start(program)
+    save("upgraded")
 
-    restore(released(LAST))
+    # The level has not risen.
+    restore(released(commit))
     save("rolled-back")
     node.stop()
     start(program)
-    # The earlier release has not recorded what its restore replaces.
-    advice = wait_until(lambda: [line for line in node.log() if "two clusters" in line], "both histories are current", every=0.2)
-    shell.run("rusdctl snapshot choose --archive-remote %s %s" % (REMOTE, json.loads(advice[-1])["directory"]))
-    wait_until(lambda: node.metrics()["rusd_archive_revision"], "the choice is noticed", every=0.2)
+    wait_until(lambda: node.metrics()["rusd_archive_revision"], "the history is current", every=0.2)
     save("upgraded-in-place")
+    add_two_histories(program, "new")
     restore(program)
     del kept[1:]
     restore(program, "--restore-to-revision=%d" % first)

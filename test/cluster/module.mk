@@ -32,7 +32,7 @@ define build_release
 endef
 
 # The first release, the last one without history IDs, and the last one before this version.  -O0 compiles three times as fast.
-LAST_RELEASE := ea38ccd
+LAST_RELEASE := 288c6b6
 RELEASES := $(addprefix build/released/rusd-,b69914c 5079c60 $(LAST_RELEASE))
 # Only the slow tier needs these, so make check does not build them.
 SLOW_RELEASES := $(addprefix build/released/rusd-,c6ff8e1 f6b53d1)

@@ -15,7 +15,7 @@ import pytest
 from cluster import Cluster
 from follow import Tools, begins, do, restore, revision_of
 from node import Client, Node, Tls, error_of, free_ports, standing_still, wait_until
-from upgrade import LAST, released
+from upgrade import released
 
 pytestmark = pytest.mark.slow
 
@@ -239,7 +239,7 @@ def test_upgrade(tools, source):
     def responds(member):
         return tools.run([member], ROOT, "member", "list").returncode == 0
 
-    with Cluster(released(LAST), 3) as cluster:
+    with Cluster(released("f6b53d1"), 3) as cluster:
         cluster.start()
         members = list(cluster.members.values())
         for member in members:

@@ -29,8 +29,8 @@ pytestmark = pytest.mark.quick
 EARLIER = "b69914c"             # feature level 1
 PREVIOUS = "5079c60"            # the last one without history IDs
 LEVEL_15 = "c6ff8e1"
-LAST = "ea38ccd"                # the last one before this version
-LAST_LEVEL = 17                 # its feature level
+LAST = "288c6b6"                # the last one before this version
+LAST_LEVEL = 18                 # its feature level
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested
 SOON = ["--level-delay=100ms"]
 SHORT_WAL = ["--snapshot-catchup-entries=0", "--wal-keep-size=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s"]

@@ -111,7 +111,15 @@ a_header_that_lies_is_refused(void **state)
 	part_seal(header);
 	assert_string_equal(fault_of(&part, part.length), "header does not match the entries");
 	header->last_revision--;
-	header->version++;
+	for (uint32_t level = 1; level <= RUSD_LEVEL; level++)
+	{
+		part_set_level(header, level);
+		part_seal(header);
+		assert_null(fault_of(&part, part.length));
+		/* Versions before level 19 accept nothing else. */
+		assert_int_equal(header->version == 1, level < 19);
+	}
+	part_set_level(header, RUSD_LEVEL + 1);
 	part_seal(header);
 	assert_string_equal(fault_of(&part, part.length), "written by a later version of rusd");
 	free(part.data);

@@ -1,0 +1,139 @@
+"""A replay knows the rules of its archive: feature levels in WAL parts, across versions.
+
+test/cluster/archive_levels.py
+"""
+from __future__ import annotations
+
+import os
+import pathlib
+import shutil
+import struct
+import tempfile
+
+import pytest
+
+from archive import QUICK, Archive, restored
+from archiving import keys_of, put
+from auto import AUTO, lose_volume, waits
+from crc import crc32c
+from node import Node, defined, missing, wait_until
+from upgrade import LAST, finish_upgrade, released
+
+pytestmark = pytest.mark.slow
+
+LEVEL = int(defined("RUSD_LEVEL", "base/format/entry.h"))
+# From doc/formats.
+HEADER_BYTES, VERSION_AT = 96, 8
+RECORD_BYTES, LENGTH_AT, KIND_AT = 24, 0, 4
+ENTRY_HEADER_BYTES, ENTRY_LEVEL = 40, 10
+
+
+def version_of(part: pathlib.Path) -> int:
+    return struct.unpack_from("<I", part.read_bytes(), VERSION_AT)[0]
+
+
+def save(node: Node, key: bytes) -> int:
+    revision = put(node, key)
+    wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "%s is archived" % key, every=0.1)
+    return revision
+
+
+def test_rollback_by_restore(program: str, ctl: str) -> None:
+    """The last release restores this version's archive until the level rises.  Afterwards it needs a target before that."""
+    if not shutil.which("rclone"):
+        missing("rclone")
+    bucket = pathlib.Path(tempfile.mkdtemp())
+    with Node(released(LAST), [AUTO, "--restore-from-archive", "--archive-remote=%s" % bucket, *QUICK]) as node:
+        node.name = "default"
+
+        def upgrade() -> None:
+            node.stop()
+            node.program = program
+            node.start()
+
+        def roll_back() -> None:
+            node.stop()
+            lose_volume(node)
+            node.program = released(LAST)
+
+        save(node, b"a")
+        upgrade()
+        save(node, b"b")
+        roll_back()
+        node.start()
+        assert keys_of(node) == [b"a", b"b"]
+        save(node, b"c")
+        upgrade()
+        revision = save(node, b"d")
+        finish_upgrade(ctl, node)
+        save(node, b"e")
+        roll_back()
+        node.launch()
+        waits(node, "written by a later version")
+        node.stop()
+        node.flags.append("--restore-to-revision=%d" % revision)
+        node.start()
+        assert keys_of(node) == [b"a", b"b", b"c", b"d"]
+
+
+def test_parts_do_not_depend_on_the_applier(program: str, ctl: str) -> None:
+    """A member that stages parts after the level has risen gives each the level that it had."""
+    with Node(released(LAST), ["--archive-command=true", *QUICK]) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        staging = pathlib.Path(node.stored, "archive")
+        node.stop()
+        node.program, node.flags = program, ["--archive-command=cp %%p %s/%%f" % archive.place, *QUICK]
+        node.start()
+        for key in b"before", b"after":
+            put(node, key)
+            wait_until(lambda key=key: any(key in part.read_bytes() for part in pathlib.Path(archive.place).glob("*.part")), "a part", every=0.1)
+            finish_upgrade(ctl, node)
+        node.stop()
+        parts = sorted(pathlib.Path(archive.place).glob("*.part"))
+        expected = {part.name: part.read_bytes() for part in parts}
+        assert (version_of(parts[0]), version_of(parts[-1])) == (1, LEVEL)
+        # The next part begins where the first one did.
+        for path in [*parts, *staging.glob("*.done")]:
+            path.unlink()
+        (staging / ("%016x-%016x.part.done" % (1, int(parts[0].name[:16], 16) - 1))).touch()
+        node.start()
+        wait_until(lambda: parts[-1].exists() or any(b"after" in part.read_bytes() for part in pathlib.Path(archive.place).glob("*.part")), "the parts", every=0.1)
+        node.stop()
+        assert parts[0].read_bytes() == expected[parts[0].name]
+        assert version_of(max(pathlib.Path(archive.place).glob("*.part"))) == LEVEL
+
+
+def reseal(part: pathlib.Path, data: bytearray) -> None:
+    struct.pack_into("<I", data, 12, crc32c(bytes(data[HEADER_BYTES:])))
+    struct.pack_into("<I", data, 0, crc32c(bytes(data[4:HEADER_BYTES])))
+    part.write_bytes(data)
+
+
+@pytest.mark.parametrize("where", ["header", "entry"])
+def test_later_level_is_refused(program: str, ctl: str, where: str) -> None:
+    with Node(released(LAST), start=False) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        node.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", *QUICK]
+        node.start()
+        revision = save(node, b"a")
+        node.stop()
+        node.program = program
+        node.start()
+        finish_upgrade(ctl, node)
+        save(node, b"b")
+        node.stop()
+        part = min(path for path in pathlib.Path(archive.place).glob("*.part") if version_of(path) == LEVEL)
+        data, at = bytearray(part.read_bytes()), VERSION_AT
+        if where == "entry":
+            at = HEADER_BYTES
+            while struct.unpack_from("<I", data, at + KIND_AT)[0] != ENTRY_LEVEL:
+                at += RECORD_BYTES + -(-struct.unpack_from("<I", data, at + LENGTH_AT)[0] // 8) * 8
+            at += RECORD_BYTES + ENTRY_HEADER_BYTES
+        assert struct.unpack_from("<I", data, at)[0] == LEVEL
+        struct.pack_into("<I", data, at, LEVEL + 1)
+        reseal(part, data)
+        with Node(program, start=False) as other:
+            for done in archive.restore(other), archive.run("changes"):
+                assert done.returncode != 0 and "later version of rusd" in done.stderr and "give up" not in done.stderr, done.stderr
+        with restored(archive, program, "--to-revision=%d" % revision) as copy:
+            assert keys_of(copy) == [b"a"]

@@ -30,7 +30,7 @@ import pytest
 
 from cluster import Cluster
 from crc import crc32c
-from node import PATIENCE, Client, Node, check, error_of, kill_together, noise, wait_until
+from node import PATIENCE, Client, Node, check, error_of, free_ports, kill_together, missing, noise, wait_until
 from tiers import amounts
 
 pytestmark = pytest.mark.slow
@@ -573,6 +573,49 @@ def test_other_histories_are_refused(world: World) -> None:
         node.stop()
         for report in (world.salvage([world.single, node.data]), world.salvage([node.data], "--archive", world.archive)):
             check("histor" in report.get("error", ""), str(report))
+
+
+@pytest.mark.parametrize("fault", ["later-batch", "whole-wal", "not-archived"])
+def test_forced_member_with_a_bucket(world: World, fault: str) -> None:
+    """Its checkpoint still names the former history."""
+    bucket = tempfile.mkdtemp(dir=world.top)
+    archiving = ["--archive-remote=" + bucket, "--archive-timeout=1s", "--rclone-program=" + (shutil.which("rclone") or missing("rclone"))]
+
+    def write(node: Node, *keys: bytes) -> None:
+        with connect(node) as client:
+            revision = [client.put(key, key + b"-value").header.revision for key in keys][-1]
+        if archiving[0] in node.flags:
+            wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "the keys are archived", every=0.1)
+
+    with Node(world.server, FLAGS + archiving) as node:
+        # Forcing begins a new history only if it removes a member.
+        world.must("--endpoints", node.endpoint, "member", "add", "absent", "--learner", "--peer-urls=http://127.0.0.1:%d" % free_ports(1)[0])
+        write(node, b"early")
+        node.stop()
+        if fault == "not-archived":
+            # The former history goes on without this copy.
+            survivor = world.copy(node.data)
+            node.start()
+            write(node, b"abandoned")
+            node.stop()
+            shutil.rmtree(node.data)
+            shutil.copytree(survivor, node.data)
+        node.flags = FLAGS + ["--force-new-cluster"] + archiving * (fault != "not-archived")
+        node.start()
+        write(node, b"forced", b"later")
+        wait_until(lambda: recorded_flush(node.data) >= node.metrics()["rusd_wal_appended_bytes"], "wal/state covers the WAL", every=0.1)
+        node.stop(signal.SIGKILL)
+        directory = world.copy(node.data)
+    for segment in pathlib.Path(directory).glob("member/wal/0*-*"):
+        content = segment.read_bytes()
+        if fault == "whole-wal":
+            overwrite(segment, 4096, bytes(len(content) - 4096))
+        elif fault == "later-batch" and b"forced-value" in content:
+            overwrite(segment, content.index(b"forced-value"))
+    report = world.salvage([directory], "--archive", bucket, "--accept-data-loss")
+    check(report["status"] == "lossless" or fault == "whole-wal", str(report))
+    with world.restored(report["backup"]) as node, connect(node) as client:
+        assert sorted(keys_of(client)) == [b"early", b"forced", b"later"]
 
 
 def test_careless_operator(world: World) -> None:

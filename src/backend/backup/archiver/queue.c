@@ -22,7 +22,6 @@
 #define DONE_SUFFIX ".done"
 #define PATH_BYTES (sizeof(ARCHIVE_FOLDER) + QUEUE_NAME_BYTES)
 #define BACKUP_TIME "backup-time"
-#define CLAIMED "claimed"
 
 typedef struct QueueScan
 {
@@ -72,8 +71,8 @@ remove_unfinished(void *arg, const char *name)
 	uint64_t first, last;
 
 	if (!part_parse(name, &first, &last) && !parse_staged_backup(name, &first) &&
-		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 && strcmp(name, CLAIMED) != 0 &&
-		strcmp(name, LINEAGE_NAME) != 0)
+		!parse_done(name, &last) && strcmp(name, BACKUP_TIME) != 0 &&
+		strcmp(name, CLAIMED_NAME) != 0 && strcmp(name, LINEAGE_NAME) != 0)
 		(void) fs->unlink(fs, queue_path(path, name));
 }
 
@@ -309,27 +308,27 @@ backup_time_load(FileOps *fs)
 bool
 archive_claim_load(FileOps *fs, uint64_t history_id, uint64_t *directory_id)
 {
-	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED, O_RDONLY);
-	uint64_t claimed[3] = {0}; /* earlier versions wrote only two */
+	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, O_RDONLY);
+	ArchiveClaim claim = {.directory_id = 0};
 	ssize_t got;
 
 	*directory_id = 0;
 	if (file < 0)
 		return false;
-	got = fs->pread(fs, file, claimed, sizeof(claimed), 0);
+	got = fs->pread(fs, file, &claim, sizeof(claim), 0);
 	fs->close(fs, file);
-	*directory_id = claimed[2];
-	return got >= (ssize_t) (2 * sizeof(uint64_t)) && claimed[0] == current_archive_id() &&
-		   claimed[1] == history_id;
+	*directory_id = claim.directory_id;
+	return got >= (ssize_t) offsetof(ArchiveClaim, directory_id) &&
+		   claim.archive_id == current_archive_id() && claim.history_id == history_id;
 }
 
 void
 archive_claim_save(FileOps *fs, uint64_t history_id, uint64_t directory_id)
 {
-	uint64_t claimed[3] = {current_archive_id(), history_id, directory_id};
-	int result = write_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED, claimed, sizeof(claimed));
+	ArchiveClaim claim = {current_archive_id(), history_id, directory_id};
+	int result = write_small_file(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, &claim, sizeof(claim));
 
 	if (result < 0)
 		log_warn("could not record the use of the archive: an unmounted one may go unnoticed",
-				 LOG_TEXT("file", ARCHIVE_FOLDER "/" CLAIMED), LOG_ERRNO(-result));
+				 LOG_TEXT("file", ARCHIVE_FOLDER "/" CLAIMED_NAME), LOG_ERRNO(-result));
 }

@@ -99,6 +99,31 @@ journal_on_entry(WalScanner *scanner, const WalBatchHeader *batch, const WalReco
 	return journal_add_entry(scanner->arg, record, scanner->follows);
 }
 
+static Status
+journal_on_own_entry(WalScanner *scanner, const WalBatchHeader *batch,
+					 const WalRecordHeader *record)
+{
+	Journal *journal = scanner->arg;
+	Voter *voter = &journal->voters[journal->voter_count - 1];
+	const uint8_t *payload = (const uint8_t *) (record + 1);
+	Status status = journal_on_entry(scanner, batch, record);
+
+	while (voter->history_count > 0 &&
+		   voter->histories[voter->history_count - 1].index >= record->index)
+		voter->history_count--;
+	if (record->kind == ENTRY_HISTORY &&
+		entry_check(record->kind, payload, record->length) == RUSD_OK)
+	{
+		HistoryChange *change =
+			array_append(&voter->histories, &voter->history_count, sizeof(*change));
+
+		change->index = record->index;
+		change->term_begin = journal->runs[journal->run_count - 1].first;
+		memcpy(&change->entry, payload + sizeof(EntryHeader), sizeof(change->entry));
+	}
+	return status;
+}
+
 static void
 journal_on_commit(WalScanner *scanner, uint64_t index, uint64_t term)
 {
@@ -133,8 +158,9 @@ add_set_aside(Journal *journal, Directory *directory, uint64_t cluster_id)
 Status
 journal_add_directory(Journal *journal, Directory *directory, uint64_t *cluster_id)
 {
-	WalScan wal = {
-		.scanner = {.on_entry = journal_on_entry, .on_commit = journal_on_commit, .arg = journal}};
+	WalScan wal = {.scanner = {.on_entry = journal_on_own_entry,
+							   .on_commit = journal_on_commit,
+							   .arg = journal}};
 	const WalScanner *scan = &wal.scanner;
 	Voter *voter = &journal->voters[journal->voter_count++];
 	Status status;
@@ -171,14 +197,17 @@ journal_add_directory(Journal *journal, Directory *directory, uint64_t *cluster_
 }
 
 Status
-journal_add_part(Journal *journal, const PartHeader *part)
+journal_add_part(Journal *journal, const PartHeader *part, uint64_t last_index)
 {
 	Status status = RUSD_OK;
 
-	for (const WalRecordHeader *record = part_first(part); record != NULL && status == RUSD_OK;
+	for (const WalRecordHeader *record = part_first(part);
+		 record != NULL && record->index <= last_index && status == RUSD_OK;
 		 record = part_next(part, record))
 		status = journal_add_entry(journal, record, record != part_first(part));
-	choose_entry(journal, part->last_index, part->last_term);
+	last_index = Min(last_index, part->last_index);
+	if (last_index >= part->first_index)
+		choose_entry(journal, last_index, part_term_at(part, last_index));
 	return status;
 }
 

@@ -6,12 +6,15 @@
  */
 #include "rusd.h"
 
+#include <fcntl.h>
+
 #include "api/auth/rootpassword.h"
 #include "backup/restore/spill.h"
 #include "backup/salvage/salvage.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/progress.h"
+#include "bootstrap/datadir/datadir.h"
 #include "salvage_int.h"
 #include "storage/store/system.h"
 
@@ -45,8 +48,9 @@ typedef struct Salvage
 	Checkpoint *sources[2 * DIRECTORIES_MAX];
 	uint32_t source_count;
 	uint64_t cluster_id;
-	Archive *archive;     /* or NULL */
-	uint64_t parts_begin; /* the parts that end at or after this index have been read; 0: none */
+	Archive *archive;      /* or NULL */
+	uint64_t parts_begin;  /* the parts that end at or after this index have been read; 0: none */
+	uint64_t shared_index; /* the archive's entries after it are of an abandoned history */
 	Journal journal;
 	Base *bases;
 	size_t base_count;
@@ -76,13 +80,34 @@ read_lineage(Checkpoint *checkpoint, RootHistory *lineage)
 						   &(TreeHint){0}) == RUSD_OK;
 }
 
+static const Voter *
+voter_of(const Salvage *salvage, const Directory *directory)
+{
+	return &salvage->journal.voters[directory - salvage->directories];
+}
+
+/* [salvage-7] Forcing changes the history long before a checkpoint shows it. */
 static bool
-lineages_differ(Checkpoint *a, Checkpoint *b)
+read_current_lineage(const Salvage *salvage, Directory *directory, RootHistory *lineage)
+{
+	const Voter *voter = voter_of(salvage, directory);
+
+	if (directory->checkpoint_count == 0 || !read_lineage(directory->checkpoints, lineage))
+		return false;
+	for (size_t i = 0; i < voter->history_count; i++)
+		if (voter->histories[i].entry.action == HISTORY_FORK &&
+			voter->histories[i].index > directory->checkpoints->control.root.applied_index)
+			lineage->id = voter->histories[i].entry.value;
+	return true;
+}
+
+static bool
+lineages_differ(const Salvage *salvage, Directory *a, Directory *b)
 {
 	RootHistory one;
 	RootHistory other;
 
-	if (!read_lineage(a, &one) || !read_lineage(b, &other))
+	if (!read_current_lineage(salvage, a, &one) || !read_current_lineage(salvage, b, &other))
 		return false;
 	if (one.id == 0 && other.id == 0 && one.provisional != 0 && other.provisional != 0 &&
 		one.provisional != other.provisional)
@@ -104,8 +129,7 @@ add_directory(Salvage *salvage, Directory *directory)
 							salvage->directories[0].path, salvage->cluster_id);
 	salvage->cluster_id = cluster_id;
 	for (Directory *other = salvage->directories; other < directory; other++)
-		if (directory->checkpoint_count > 0 && other->checkpoint_count > 0 &&
-			lineages_differ(directory->checkpoints, other->checkpoints))
+		if (lineages_differ(salvage, directory, other))
 			return report_error(directory->path,
 								"it belongs to another history of the cluster than %s",
 								other->path);
@@ -137,7 +161,7 @@ read_part(Salvage *salvage, PartCursor *cursor)
 	}
 	status =
 		part->cluster_id == salvage->cluster_id
-			? journal_add_part(&salvage->journal, part)
+			? journal_add_part(&salvage->journal, part, salvage->shared_index)
 			: report_error(archive->location,
 						   "the archive belongs to cluster %" PRIx64 ", but the data to %" PRIx64,
 						   part->cluster_id, salvage->cluster_id);
@@ -155,7 +179,8 @@ read_parts_from(Salvage *salvage, uint64_t index)
 	if (salvage->archive == NULL)
 		return RUSD_OK;
 	/* The newest part is always read, because it shows whose archive this is. */
-	cursor.from_index = Max(Min(index, salvage->archive->listed.wal_end), 1);
+	cursor.from_index =
+		Max(Min(Min(index, salvage->shared_index), salvage->archive->listed.wal_end), 1);
 	if (cursor.end_index != 0 && cursor.from_index >= cursor.end_index)
 		return RUSD_OK;
 	salvage->parts_begin = cursor.from_index;
@@ -165,26 +190,108 @@ read_parts_from(Salvage *salvage, uint64_t index)
 	return listing == RUSD_IO ? report_error(NULL, "%s", salvage->archive->message) : status;
 }
 
+/* Returns the history under which the member last archived a file, or 0. */
+static uint64_t
+read_claimed_history(Directory *directory)
+{
+	FileOps *fs = directory->view.data;
+	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, O_RDONLY);
+	ArchiveClaim claim = {.history_id = 0};
+
+	if (file < 0)
+		return 0;
+	(void) fs->pread(fs, file, &claim, sizeof(claim), 0);
+	fs->close(fs, file);
+	return claim.history_id;
+}
+
+static void
+consider_history(Catalog *catalog, uint64_t id, const CatalogHistory **newest)
+{
+	CatalogHistory *history = catalog_find(catalog, id);
+
+	if (history != NULL && (*newest == NULL || history->sequence > (*newest)->sequence) &&
+		catalog_measure(catalog, history)->has_files)
+		*newest = history;
+}
+
+/* [salvage-7] Returns the newest archived history that a member has belonged to, or 0. */
+static uint64_t
+find_own_history(Salvage *salvage)
+{
+	Catalog *catalog = salvage->archive->catalog;
+	const CatalogHistory *newest = NULL;
+	RootHistory lineage;
+
+	for (uint32_t i = 0; i < salvage->directory_count; i++)
+	{
+		const Voter *voter = voter_of(salvage, &salvage->directories[i]);
+
+		consider_history(catalog, read_claimed_history(&salvage->directories[i]), &newest);
+		for (size_t n = voter->history_count; n-- > 0;)
+			consider_history(catalog, voter->histories[n].entry.value, &newest);
+	}
+	for (uint32_t i = 0; i < salvage->source_count; i++)
+		if (read_lineage(salvage->sources[i], &lineage))
+		{
+			consider_history(catalog, lineage.id, &newest);
+			consider_history(catalog, lineage.parent, &newest);
+		}
+	return newest != NULL ? newest->id : 0;
+}
+
+/* Returns the last entry before forcing took a member out of this history, or UINT64_MAX. */
+static uint64_t
+find_shared_index(Salvage *salvage, uint64_t history_id)
+{
+	uint64_t last_index = UINT64_MAX;
+
+	for (uint32_t i = 0; i < salvage->directory_count && history_id != 0; i++)
+	{
+		Directory *directory = &salvage->directories[i];
+		const Voter *voter = voter_of(salvage, directory);
+		RootHistory lineage = {.id = 0};
+		bool is_inside = directory->checkpoint_count > 0 &&
+						 read_lineage(directory->checkpoints, &lineage) && lineage.id == history_id;
+		uint64_t left_at = 0;
+
+		for (const HistoryChange *change = voter->histories;
+			 change < voter->histories + voter->history_count; change++)
+		{
+			if (change->entry.value == history_id)
+			{
+				is_inside = true;
+				left_at = 0;
+			}
+			else if (is_inside && left_at == 0 && change->entry.action == HISTORY_FORK)
+				left_at = change->term_begin;
+		}
+		last_index = Min(last_index, left_at - 1);
+	}
+	return last_index;
+}
+
 static Status
 open_archive(Salvage *salvage)
 {
 	Archive *archive = salvage->archive = salvage->plan->archive;
+	uint64_t history_id = find_own_history(salvage);
 	const ArchivedFile *backup;
-	uint64_t history_id = 0;
-	RootHistory lineage;
 
-	for (uint32_t i = 0; i < salvage->source_count && history_id == 0; i++)
-		if (read_lineage(salvage->sources[i], &lineage))
-			history_id = lineage.id;
+	if (archive->catalog->is_incomplete)
+		return report_error(NULL, "the archive is unreadable: %s",
+							archive->catalog->storage->message);
 	if (archive_open_history(archive, history_id) != RUSD_OK)
 		return report_error(NULL, "%s", archive->message);
+	salvage->shared_index =
+		find_shared_index(salvage, history_id != 0 ? history_id : archive->listed.owner_id);
 	if (archive->listed.count == 0)
 		return report_error(archive->location, "the directory has no backup and no WAL part");
 	if (archive->is_older_history)
 		report_finding((Finding){.kind = FINDING_NOTE, .file = archive->location},
 					   "the data belongs to this older history: later histories are left out");
 	backup = archived_newest_backup(&archive->listed);
-	if (backup != NULL)
+	if (backup != NULL && backup->last_index <= salvage->shared_index)
 		salvage->journal.backup =
 			(LogPosition){archive_peek_term(archive, backup), backup->last_index};
 	return RUSD_OK;
@@ -423,16 +530,16 @@ list_backups(Salvage *salvage, const ArchivedFiles *listed)
 	Journal *journal = &salvage->journal;
 
 	/* A file beyond all known entries shows that no source has the end of the Raft log. */
-	if (listed->last_index > journal->acknowledged)
+	if (Min(listed->last_index, salvage->shared_index) > journal->acknowledged)
 	{
-		journal->acknowledged = listed->last_index;
+		journal->acknowledged = Min(listed->last_index, salvage->shared_index);
 		journal->may_continue = true;
 	}
 	for (uint32_t i = listed->count; i-- > 0;)
 	{
 		const ArchivedFile *file = &listed->files[i];
 
-		if (!file->is_backup)
+		if (!file->is_backup || file->last_index > salvage->shared_index)
 			continue;
 		journal->committed = Max(journal->committed, file->last_index);
 		add_base(salvage, (Base){.index = file->last_index, .backup = file});

@@ -32,6 +32,14 @@ typedef struct TermSpan
 	uint64_t last;  /* its entries up to this index are in the chosen log; 0: none */
 } TermSpan;
 
+/* An entry that assigns a history ID. */
+typedef struct HistoryChange
+{
+	uint64_t index;
+	uint64_t term_begin; /* forcing begins a term, and first removes the other members */
+	EntryHistory entry;
+} HistoryChange;
+
 typedef struct Voter
 {
 	uint64_t id;
@@ -40,6 +48,8 @@ typedef struct Voter
 	bool end_is_known;
 	uint64_t unseen_last; /* it may have acknowledged up to this entry without holding it; or 0 */
 	VoteFloor floor;
+	HistoryChange *histories; /* in the order of its WAL */
+	size_t history_count;
 } Voter;
 
 typedef struct MemberEntry
@@ -69,7 +79,8 @@ typedef struct Journal
 } Journal;
 
 extern Status journal_add_directory(Journal *journal, Directory *directory, uint64_t *cluster_id);
-extern Status journal_add_part(Journal *journal, const PartHeader *part);
+/* Leaves out the entries after `last_index`. */
+extern Status journal_add_part(Journal *journal, const PartHeader *part, uint64_t last_index);
 /* Chooses the log.  Fails with a report if the sources have different histories. */
 extern Status journal_decide(Journal *journal);
 /* To be called when older parts were added afterwards. */

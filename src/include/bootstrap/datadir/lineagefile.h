@@ -49,4 +49,14 @@ extern void lineage_note_parent(Lineage *lineage, uint64_t id, uint64_t parent);
 extern Lineage lineage_file_load(FileOps *fs);
 extern bool lineage_file_save(FileOps *fs, Lineage lineage);
 
+/* The file in which the archiver notes where it last stored a file. */
+#define CLAIMED_NAME "claimed"
+
+typedef struct ArchiveClaim
+{
+	uint64_t archive_id; /* a checksum of the archive flags */
+	uint64_t history_id;
+	uint64_t directory_id; /* earlier versions did not write it */
+} ArchiveClaim;
+
 #endif /* DATADIR_LINEAGEFILE_H */

@@ -22,6 +22,9 @@ from s3setup import minio, shell  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
+# Unlike with "right", obfuscation shifts letters and digits, only letters, and only digits.
+WRONG_PASSWORDS = ["wrong1", "wrong9", "wrong8"]
+
 
 def storage_call(build, cwd, remote, operation, *names, rclone="rclone", timeout=0, environment=None):
     return subprocess.run([build + "/storage_call", rclone, remote, str(timeout), operation, "\n".join(names)], cwd=cwd, env=environment,
@@ -115,6 +118,31 @@ def test_names_of_a_wrong_password(build, shell):  # noqa: F811
         rclone lsf --format=sp wrong: 2>/dev/null >listed""")
     assert not all(line.startswith(b"-1;") for line in (shell.top / "listed").read_bytes().rstrip().split(b"\n"))
     assert "cannot be decrypted" in storage_call(build, shell.top, "wrong:", "list", environment=shell.environment)
+
+
+@pytest.mark.parametrize("path, options", [("", ""), ("shop/east1", ""), ("bücher", "directory_name_encryption=false")])
+def test_obfuscated_names(build, shell, path, options):  # noqa: F811
+    """Any password decrypts them."""
+    shell.run("""export RCLONE_CONFIG=$PWD/rclone.conf
+        for name in right %s; do
+            rclone config create $name crypt remote=$PWD/bucket password=$name filename_encryption=obfuscate %s >/dev/null
+        done
+        rclone mkdir right:%s""" % (" ".join(WRONG_PASSWORDS), options, path))
+
+    def listing(password):
+        return storage_call(build, shell.top, password + ":" + path, "list", environment=shell.environment)
+
+    assert listing("right") == "done"
+    shell.run("""for name in begun-54f4a0b6076b8909 00000001-54f4a0b6076b8909-0123456789abcdef/0000000000000001.db; do
+        rclone touch right:%s/$name; done""" % path)
+    assert listing("right").endswith("done")
+    shell.run("rclone deletefile right:%s/begun-54f4a0b6076b8909; rclone touch right:%s/other" % (path, path))
+    assert listing("right").endswith("done")
+    shell.run("rclone touch right:%s/begun-54f4a0b6076b8909" % path)
+    for password in WRONG_PASSWORDS:
+        # In an object store, every path exists.
+        shell.run("rclone mkdir %s:%s" % (password, path))
+        assert "cannot be decrypted" in listing(password)
 
 
 def test_stray_names(build, shell):  # noqa: F811

@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/catalog/catalog.h"
 #include "base/port/clock.h"
 #include "storage_int.h"
 
@@ -30,6 +31,11 @@
 #define RCLONE_FILES_PER_S 4
 /* An upload prints nothing, however long it takes. */
 #define RCLONE_NO_TIMEOUT UINT32_MAX
+
+/* So many files of a doubtful listing are looked up. */
+#define RCLONE_SAMPLE_FILES 8
+/* With filename_encryption=obfuscate and any password, "name" becomes a name that begins so. */
+#define OBFUSCATED_NAME "161."
 
 /* The exit status for --error-on-no-transfer. */
 #define RCLONE_NO_TRANSFER 9
@@ -332,16 +338,19 @@ rclone_parse_entry(char *line, StorageEntry *entry)
 }
 
 /*
- * Returns the number of entries with printable names, or -1.  `visit` may be NULL.
+ * Returns the number of entries with printable names, or -1.  `visit` may be NULL.  With `names`,
+ * it only looks up those files.
  *
  * A wrong crypt password turns 1 name in 256 into random bytes, which may include newlines and NULs.
  * CSV quotes a name that spans lines.  No name of an archive needs quotes, so those are skipped.
  */
 static int64_t
-rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *visit, void *arg)
+rclone_lsf(Storage *storage, const char *path, const char *names, bool streams,
+		   StorageVisitor *visit, void *arg)
 {
 	const char *const plain[] = {"lsf", RCLONE_CSV, "--", path, NULL};
 	const char *const streamed[] = {"lsf", RCLONE_CSV, "-R", "--files-only", "--", path, NULL};
+	const char *const named[] = {"lsf", RCLONE_CSV, RCLONE_NAMED, "--", path, NULL};
 	char *line = NULL;
 	size_t capacity = 0;
 	ssize_t length;
@@ -352,7 +361,11 @@ rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *vis
 	FILE *lines;
 	int error;
 
-	if (!rclone_begin(&rclone, storage, streams ? streamed : plain, "", storage->timeout_s))
+	if (!rclone_begin(&rclone, storage,
+					  names != NULL ? named
+					  : streams     ? streamed
+									: plain,
+					  names != NULL ? names : "", storage->timeout_s))
 		return -1;
 	lines = fopencookie(&rclone, "r", (cookie_io_functions_t){.read = rclone_read_text});
 	if (lines == NULL)
@@ -381,49 +394,188 @@ rclone_lsf(Storage *storage, const char *path, bool streams, StorageVisitor *vis
 	return rclone_end(&rclone, error) == 0 ? count : -1;
 }
 
+/* ---- wrong passwords ---- */
+
+/* What a listing of the top level has shown. */
+typedef struct TopLevel
+{
+	StorageVisitor *visit;
+	void *arg;
+	bool has_files; /* a part or a backup */
+	/* The highest token in the name of a history's directory, and of a MARKER_BEGUN. */
+	uint64_t history_token, begun_token;
+	char files[RCLONE_SAMPLE_FILES * NAME_BYTES + 1]; /* the first ones, one per line */
+	int64_t file_count;
+} TopLevel;
+
+static bool
+rclone_note_top_level(void *arg, const StorageEntry *entry)
+{
+	TopLevel *top = arg;
+	const char *name = entry->name;
+	/* Wrongly decrypted digits turn leading zeros into another digit. */
+	bool has_zeros = strncmp(name, "000", 3) == 0;
+	CatalogHistory history;
+
+	top->has_files |= has_zeros && archived_parse(entry, &(ArchivedFile){0});
+	if (has_zeros && catalog_parse_history(name, &history))
+		top->history_token = Max(top->history_token, history.token);
+	if (strncmp(name, MARKER_BEGUN "-", sizeof(MARKER_BEGUN)) == 0)
+		top->begun_token = Max(top->begun_token, strtoull(name + sizeof(MARKER_BEGUN), NULL, 16));
+	if (top->file_count < RCLONE_SAMPLE_FILES && strchr(name, '/') == NULL &&
+		strlen(name) < NAME_BYTES)
+	{
+		(void) snprintf(top->files + strlen(top->files), NAME_BYTES + 1, "%s\n", name);
+		top->file_count++;
+	}
+	return top->visit(top->arg, entry);
+}
+
+/* Counts stored directories by the checksum with which obfuscation begins a name. */
+static bool
+rclone_count_stored(void *counts, const StorageEntry *entry)
+{
+	char *end;
+	unsigned long sum = strtoul(entry->name, &end, 10);
+
+	if (end != entry->name && *end == '.' && sum <= UINT8_MAX && strchr(end, '/') != NULL)
+		((int32_t *) counts)[sum]++;
+	return true;
+}
+
+/* Takes a decrypted directory off that count.  The checksum adds up the code points of its name. */
+static bool
+rclone_count_decrypted(void *counts, const StorageEntry *entry)
+{
+	const uint8_t *at = (const uint8_t *) entry->name;
+	int32_t own[UINT8_MAX + 1] = {0};
+	uint8_t sum = 0;
+
+	for (; *at != '/' && *at != '\0'; at++)
+	{
+		/* Only the last two bytes of a UTF-8 sequence reach the low 8 bits. */
+		if (*at < 0x80)
+			sum += *at;
+		else if ((at[1] & 0xc0) != 0x80 && at > (const uint8_t *) entry->name)
+			sum += (uint8_t) (at[-1] << 6 | (*at & 0x3f));
+	}
+	((int32_t *) counts)[sum] -= *at == '/';
+	/* The remote may not obfuscate directory names at all. */
+	(void) rclone_count_stored(own, entry);
+	for (size_t i = 0; i < lengthof(own); i++)
+		((int32_t *) counts)[i] -= own[i];
+	return true;
+}
+
+static bool
+rclone_refuse_password(Storage *storage, int length)
+{
+	return storage_fail(storage,
+						"%.*s: has names that cannot be decrypted: use their password, or give a "
+						"new password an empty location",
+						Min(length, 100), storage->path);
+}
+
+/*
+ * With filename_encryption=obfuscate, any password decrypts any name, but rclone does not verify the
+ * checksum.  So this does, for the directories at each level of PATH.  `encoded` is PATH/NAME.
+ */
+static bool
+rclone_check_obfuscated(Storage *storage, int length, const char *encoded, const TopLevel *top)
+{
+	const char *plain_end = storage->path + length + 1, *encoded_end = encoded;
+	char path[PATH_MAX];
+	int64_t found;
+
+	for (; encoded_end != NULL; encoded_end = strchr(encoded_end + 1, '/'))
+	{
+		int32_t counts[UINT8_MAX + 1] = {0};
+
+		(void) snprintf(path, sizeof(path), "%.*s,directory_name_encryption=false:%.*s", length,
+						storage->path, (int) (encoded_end - encoded), encoded);
+		if (rclone_lsf(storage, path, NULL, false, rclone_count_stored, counts) < 0)
+			return false;
+		(void) snprintf(path, sizeof(path), "%.*s", (int) (plain_end - storage->path),
+						storage->path);
+		if (rclone_lsf(storage, path, NULL, false, rclone_count_decrypted, counts) < 0)
+			return false;
+		for (size_t i = 0; i < lengthof(counts); i++)
+			if (counts[i] > 0)
+				return rclone_refuse_password(storage, length);
+		plain_end += strspn(plain_end, "/");
+		plain_end += strcspn(plain_end, "/");
+	}
+	/* The stored names of files cannot be listed, but one with a wrong checksum is not found. */
+	found = top->file_count == 0 ? 0
+								 : rclone_lsf(storage, rclone_path(storage, "", "", path),
+											  top->files, false, NULL, NULL);
+	return found >= 0 && (found >= top->file_count || rclone_refuse_password(storage, length));
+}
+
+static bool
+rclone_append_text(void *text, const uint8_t *data, size_t length)
+{
+	size_t used = strlen(text);
+
+	(void) snprintf((char *) text + used, PATH_MAX - used, "%.*s", (int) Min(length, PATH_MAX),
+					(const char *) data);
+	return true;
+}
+
 /*
  * A crypt remote skips the names that it cannot decrypt, and a wrong password also turns PATH into
  * an unused one.  So the root of the remote is listed with and without decrypting directory names.
  */
 static bool
-rclone_check_password(Storage *storage)
+rclone_check_password(Storage *storage, bool is_empty, const TopLevel *top)
 {
 	const char *path = storage->path;
 	int length = (*path == ':') + (int) strcspn(path + (*path == ':'), ":/");
-	char root[PATH_MAX];
+	char root[PATH_MAX], name[PATH_MAX], encoded[PATH_MAX] = "";
+	const char *last;
 	int64_t stored, decrypted;
 	int status;
 
 	if (path[length] != ':')
 		return true;
 	/* Only crypt has this command. */
-	status = rclone_run(storage,
-						(const char *[]){"backend", "encode", "--",
-										 rclone_path(storage, "", "", root), "name", NULL},
-						"", storage->timeout_s, rclone_discard, NULL);
+	status =
+		rclone_run(storage,
+				   (const char *[]){"backend", "encode", "--", rclone_path(storage, "", "", root),
+									rclone_path(storage, "", "name", name) + length + 1, NULL},
+				   "", storage->timeout_s, rclone_append_text, encoded);
 	if (status != 0)
 		return status > 0;
+	last = strrchr(encoded, '/');
+	if (strncmp(last != NULL ? last + 1 : encoded, OBFUSCATED_NAME, strlen(OBFUSCATED_NAME)) == 0)
+		return rclone_check_obfuscated(storage, length, encoded, top);
+	if (!is_empty)
+		return true;
 	(void) snprintf(root, sizeof(root), "%.*s,directory_name_encryption=false:", length, path);
-	stored = rclone_lsf(storage, root, false, NULL, NULL);
+	stored = rclone_lsf(storage, root, NULL, false, NULL, NULL);
 	(void) snprintf(root, sizeof(root), "%.*s:", length, path);
-	decrypted = stored <= 0 ? stored : rclone_lsf(storage, root, false, NULL, NULL);
-	return decrypted >= 0 &&
-		   (decrypted >= stored ||
-			storage_fail(storage,
-						 "%.100s has directories that cannot be decrypted: use their password, or "
-						 "give a new password an empty location",
-						 root));
+	decrypted = stored <= 0 ? stored : rclone_lsf(storage, root, NULL, false, NULL, NULL);
+	return decrypted >= 0 && (decrypted >= stored || rclone_refuse_password(storage, length));
 }
 
 static bool
 rclone_list(Storage *storage, const char *directory, StorageVisitor *visit, void *arg)
 {
 	char path[PATH_MAX];
-	int64_t count = rclone_lsf(storage, rclone_path(storage, directory, "", path),
-							   *directory != '\0', visit, arg);
+	TopLevel top = {.visit = visit, .arg = arg};
+	int64_t count;
 
-	return count == 0 && *directory == '\0' ? rclone_check_password(storage) : count >= 0;
+	(void) rclone_path(storage, directory, "", path);
+	if (*directory != '\0')
+		return rclone_lsf(storage, path, NULL, true, visit, arg) >= 0;
+	count = rclone_lsf(storage, path, NULL, false, rclone_note_top_level, &top);
+	/* Obfuscation shifts digits and letters separately, so a wrong password may get one kind right. */
+	return count >= 0 &&
+		   (top.has_files || (top.begun_token != 0 && top.begun_token == top.history_token) ||
+			rclone_check_password(storage, count == 0, &top));
 }
+
+/* ---- files ---- */
 
 static bool
 rclone_get(Storage *storage, const char *directory, const char *names, uint64_t offset,

@@ -252,6 +252,28 @@ def test_standby_stays_a_standby(site, primary, is_in_backup):
     assert "user name is empty" in error_of(standby.put, b"key-5")[1]
 
 
+def test_promotion_after_a_restore_bumps(site, primary):
+    standby = started(site, RESTORE)
+    replicate(primary, standby, "key-1")
+    standby.login = primary.login
+    standby.must("follow", "--switch", "--lost")
+    seen = standby.save(b"key-promoted")
+    standby.lose_all()
+    standby.seed.flags.append("--restore-to-revision=%d" % (seen - 1))
+    standby.launch(standby.seed)
+    waits(standby.seed, "was restored from an archive")
+    standby.seed.flags.pop()
+    standby.backed_up(2)
+    standby.must("follow", "--switch", "--lost")
+    assert standby.state()[0] == [b"key-1"] and standby.state()[1].revision >= seen + BUMP
+    with standby.client() as client:
+        assert "compacted" in error_of(lambda: client.range(b"key-1", revision=seen))[1]
+    # The replay repeats the bump, because the backup has it.
+    seen = standby.save(b"key-again")
+    keys, header = standby.come_back()
+    assert keys == [b"key-1", b"key-again"] and header.revision >= seen + BUMP
+
+
 def test_unmarked_standby_is_not_restored(site, primary, program):
     standby = site(1, RESTORE)
     standby.seed.program = released("f6b53d1")

@@ -13,6 +13,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -577,6 +578,9 @@ class Operator:
         world = self.world
         if world.follower:
             world.follower.close()
+        if world.setup.get("standby") == "archived" and world.standby.is_empty and not world.standby.is_running:
+            world.standby.settings.update({"archive-remote": tempfile.mkdtemp(dir=world.scratch), "archive-timeout": "%ds" % ARCHIVE_TIMEOUT_S})
+        world.promoted_at, world.seen_on_standby = None, 0
         self.start(world.standby)
         world.watch(lambda: world.standby.has_leader() and world.standby.history() and world.serving())
         follower = world.follower = Follower(world.ctl_argv([world.standby], *self._follow_words()), world.scratch)
@@ -593,5 +597,27 @@ class Operator:
         words = ("follow", "--lost") if option else self._follow_words()
         world.has_switched |= not option
         was_serving = world.standby.store() is not None
-        if world.ctl([world.standby], *words, "--switch", about=world.standby).returncode == 0 and not option and not was_serving:
+        is_archived = world.setup.get("standby") == "archived"
+        # A recovery target needs an earlier backup.
+        has_backup = is_archived and not was_serving and world.watch(lambda: world.standby.archived_revision() or not world.standby.is_running, PATIENCE)
+        done = world.ctl([world.standby], *words, "--switch", about=world.standby)
+        if done.returncode != 0 or was_serving:
+            return
+        if not option:
             invariants.check_switched(world)
+        if has_backup and not world.seen_on_standby:
+            world.promoted_at = int(re.search(r"serving from revision (\d+)", done.stdout)[1])
+        if is_archived:
+            invariants.check_revision_is_new(world)
+
+    def restore_standby(self) -> None:
+        """Undoes its promotion with a recovery target."""
+        world, standby = self.world, self.world.standby
+        if not world.promoted_at or not standby.is_running or not world.watch(lambda: standby.archived_revision() >= world.seen_on_standby, PATIENCE):
+            return
+        self.wipe(standby)
+        usual = dict(standby.settings)
+        standby.settings.update({"initial-cluster-state": "auto", "restore-from-archive": True, "restore-to-revision": world.promoted_at})
+        self.start(standby)
+        standby.settings, world.promoted_at = usual, None
+        world.watch(lambda: standby.is_leader() or "could not restore" in standby.conditions(), PATIENCE)

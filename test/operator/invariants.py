@@ -313,3 +313,12 @@ def check_switched(world: World) -> None:
     new, *old = (machine.store(serializable=machine is not world.standby) for machine in [world.standby, *world.running()])
     if new is not None and old and None not in old and new not in old:
         raise Violation("standby-differs", "after the switchover, the new cluster has the writes %s, unlike any old member" % sorted(new))
+
+
+def check_revision_is_new(world: World) -> None:
+    """Makes the first writes after a promotion."""
+    for revision in filter(None, (world.standby.put(b"promoted", b"") for _ in range(3))):
+        if revision <= world.seen_on_standby:
+            raise Violation("repeated", "the promoted standby issues revision %d, but had acknowledged %d" % (revision, world.seen_on_standby))
+        world.note("    the promoted standby has written revision %d" % revision)
+        world.seen_on_standby = revision

@@ -167,6 +167,14 @@ class Mutant:
             subprocess.run(self.argv, check=True)
             self.argv[2:] = ["put", "w/0", "extra"]
 
+    def restored_standby_never_bumps(self) -> None:
+        """A restore that bumps the revision itself, here by 1, leaves no bump for the promotion."""
+        if any(word.startswith("--restore-to-revision") for word in self.argv):
+            name, url = self.value("--name"), self.value("--listen-peer-urls")
+            subprocess.run([self.rusdctl, "snapshot", "restore", "--archive", self.value("--archive-remote"), "--data-dir", self.value("--data-dir"),
+                            "--to-revision", self.value("--restore-to-revision"), "--bump-revision=1", "--mark-compacted", "--name", name,
+                            "--initial-cluster=%s=%s" % (name, url), "--initial-cluster-token=first", "--initial-advertise-peer-urls", url], check=True)
+
     def child_crashes(self) -> None:
         if "snapshot" in self.argv:
             server = (Path(self.argv[-1]).parent.parent / "m1/postmaster.pid").read_text().split()[0]

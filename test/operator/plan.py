@@ -185,7 +185,8 @@ class Procedures:
         return ["unmount-archive", "write", *self.maybe(["audit"]), "remount-archive"]
 
     def promote_standby(self) -> list[str]:
-        return ["compare", *self.chooser.choice([["switch", *self.halt(self.members)], [*self.halt(self.members), "switch lost"]])]
+        steps = ["compare", *self.chooser.choice([["switch", *self.halt(self.members)], [*self.halt(self.members), "switch lost"]])]
+        return steps + ["restore-standby", "switch lost"] * (self.setup.get("standby") == "archived")
 
     def take_over(self) -> list[str]:
         rot = self.maybe(["rot " + self.one()]) if len(self.members) == 3 else []
@@ -336,6 +337,8 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     setup = choose_setup(chooser, has_etcd, has_old)
     if seed % 2 and "from" not in setup:            # not a draw, which would change the seed's steps
         setup["strict-security"] = "yes"
+    if "standby" in setup and has_rclone:
+        setup["standby"] = "archived"
     enabled = choose_procedures(chooser, setup)
     procedures = Procedures(chooser, setup)
     mistake_rate, obedience = chooser.choice([0, 0.05, 0.15]), chooser.choice([0.3, 1])

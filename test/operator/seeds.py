@@ -57,8 +57,9 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=1 state=auto archive=crypt auto-restore=yes: audit; copy-volumes; start m1; audit; revert-volumes; start m1; audit; recover m1",
     "members=1 state=auto archive=bucket auto-restore=yes: stage empty; crash staging; unmount m1; clock m1 behind; start m1; settle; audit; "
     "remount m1; recover m1",
-    "members=1 state=auto archive=yes: schedule short; stop m1; start m1; outlast; lifecycle backups; spot-audit; recover m1"],
-    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion"])
+    "members=1 state=auto archive=yes: schedule short; stop m1; start m1; outlast; lifecycle backups; spot-audit; recover m1",
+    "members=1 state=new standby=archived: follow; crash m1; switch lost; restore-standby; switch lost"],
+    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby"])
 def test_archive_plan(program, directory, steps):
     """Shorter than the archive seeds, which the long tier runs."""
     if "archive=yes" not in steps and not shutil.which("rclone"):

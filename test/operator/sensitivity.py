@@ -45,6 +45,7 @@ ROWS = [
     ("unprotected", "choice_does_nothing", BUCKET + REVERT + "recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
+    ("repeated", "restored_standby_never_bumps", "members=1 state=new standby=archived: follow; crash m1; switch lost; restore-standby; switch lost"),
     ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
     ("not-started", "first_start_refused", "members=1 state=new: write"),
     ("not-started", "first_start_refused", "members=1 state=auto: write"),
@@ -64,7 +65,7 @@ def test_every_check_has_a_mutation():
 def test_mutation(program, directory, kind, mutation, plan):
     if "from=etcd" in plan and not shutil.which("etcd"):
         missing("etcd")
-    if "archive=bucket" in plan and not shutil.which("rclone"):
+    if re.search("archive=bucket|standby=archived", plan) and not shutil.which("rclone"):
         missing("rclone")
     plan += "; write"           # a round of writes ignores a member that has no history ID yet
     fuzz.clear_environment()

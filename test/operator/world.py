@@ -108,6 +108,8 @@ class World:
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.has_rot = False
         self.has_switched = False                           # to the standby, or tried to
+        self.promoted_at: int | None = None                 # the standby's revision at its first promotion
+        self.seen_on_standby = 0                            # the highest revision that it has acknowledged since the last follow
         self.accepted_commands = 0
         for machine in self.machines.values():
             self.configure(machine)

@@ -17,6 +17,7 @@ Status
 inherit_from_backup(Restore *restore)
 {
 	const char *meta = schema_bucket_names[SCHEMA_META];
+	uint64_t bumped = backup_meta_number(restore->plan->file, SCHEMA_META_STANDBY_BUMP, 0);
 	Bytes value;
 	Status status = bolt_find(restore->plan->file, meta, SCHEMA_META_WITNESS, &value);
 
@@ -26,6 +27,10 @@ inherit_from_backup(Restore *restore)
 		status = bolt_find(restore->plan->file, meta, SCHEMA_META_STANDBY, &value);
 	if (status == RUSD_OK)
 		status = store_import_standby(restore->store, value);
+	if (bumped > INT64_MAX / 2)
+		return restore_fail(restore, RUSD_DAMAGED, "the standby's revision bump is too large");
+	if (status == RUSD_OK && bumped != 0)
+		status = store_import_standby_bump(restore->store, (int64_t) bumped);
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 

@@ -36,11 +36,6 @@
 #include "storage/pagecache/checkpoint.h"
 
 #define NS_PER_S UINT64_C(1000000000)
-/*
- * The lost cluster may have written without archiving.  This covers 115 days at 100,000 writes per
- * second, and JSON clients with 53-bit integers still allow 9,000 restores.
- */
-#define RECOVER_BUMP UINT64_C(1000000000000)
 /* A recovery target is forgotten if the cluster has kept archiving this long after it was set. */
 #define TARGET_LIFETIME_NS (3600 * NS_PER_S)
 /* The pause after a failure doubles, because each attempt downloads a backup. */
@@ -62,7 +57,8 @@ typedef struct Recovery
 	char members[DECLARED_BYTES];
 	char target[CATALOG_NAME_BYTES];
 	RestoredRecord record;
-	int64_t revision; /* of the built member */
+	int64_t standby_bump; /* 0 unless it is a standby */
+	int64_t revision;     /* of the built member */
 	char error[512];
 	uint32_t failures;
 	uint64_t retry_ns;
@@ -199,10 +195,12 @@ recover_build(Recovery *recovery, Catalog *catalog)
 					   .warn = recover_warn};
 	RestorePlan plan = {.archive = &archive,
 						.segment_bytes = sizing_segment_bytes(),
-						.bump = RECOVER_BUMP,
+						.bump = RESTORE_BUMP,
+						.standby_bump = &recovery->standby_bump,
 						.automatic = &recovery->record,
 						.scratch = recover_path(RECOVER_MEMBER, member)};
 	CatalogRestores earlier = {.revision = 0};
+	CatalogHistory source;
 
 	if (recovery->own != NULL)
 		earlier = catalog_restores(recovery->own, recovery->end.sequence, recovery->target);
@@ -221,6 +219,11 @@ recover_build(Recovery *recovery, Catalog *catalog)
 	recover_describe(recovery, catalog, archive.history, archive.target);
 	/* [restore-8] */
 	plan.bump_from = Max(archive.highest_revision, earlier.revision);
+	/* Only a replay of that whole history shows whether its bump is still pending. */
+	if (archive_has_target(&archive) || !catalog_parse_history(archive.history, &source) ||
+		source.sequence != recovery->end.sequence)
+		plan.bump_from = Max(plan.bump_from, earlier.standby_bump);
+	recovery->standby_bump = 0;
 	return recover_found(recovery, &plan, entries) && recover_write_member(recovery, &plan);
 }
 
@@ -273,7 +276,9 @@ recover_install(Recovery *recovery, const char *members, ArchiveState *state)
 	}
 	/* [restore-8] No client may see the revision before the archive has it. */
 	if (recovery->own != NULL &&
-		!catalog_put_restore(recovery->own, recovery->revision, recovery->target))
+		(!catalog_put_restore(recovery->own, recovery->revision, recovery->target) ||
+		 (recovery->standby_bump != 0 &&
+		  !catalog_put_restore(recovery->own, recovery->standby_bump, TARGET_STANDBY))))
 		return recover_fail(recovery, "%s", recovery->own->storage->message);
 	result = my_fs->rename(my_fs, RECOVER_MEMBER, DATADIR_RECOVERED);
 	if (result == 0)

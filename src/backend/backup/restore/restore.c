@@ -29,6 +29,7 @@
 #include "storage/store/history.h"
 #include "storage/store/import.h"
 #include "storage/store/range.h"
+#include "storage/store/restored.h"
 
 /* ==== memory and store ==== */
 
@@ -571,6 +572,31 @@ restore_file(Restore *restore)
 	return status;
 }
 
+/* [restore-15] */
+static Status
+restore_defer_bump(Restore *restore)
+{
+	const RestorePlan *plan = restore->plan;
+	const int64_t bump = (int64_t) RESTORE_BUMP;
+	/* Members that are restored one by one must agree, even if the archive grows meanwhile. */
+	int64_t from =
+		plan->automatic != NULL ? plan->bump_from : plan->archive->highest_revision / bump * bump;
+	int64_t revision;
+	Snapshot snapshot;
+	Status status;
+
+	store_import_snapshot(restore->store, &snapshot);
+	status = store_read_standby_bump(&snapshot, &revision);
+	if (status != RUSD_OK)
+		return status;
+	revision = Max(revision, Max(snapshot.root.revision, from));
+	if (revision > INT64_MAX / 2 - bump)
+		return restore_fail(restore, RUSD_INVALID, "the revision bump is too large");
+	if (plan->standby_bump != NULL)
+		*plan->standby_bump = revision + bump;
+	return store_import_standby_bump(restore->store, revision + bump);
+}
+
 /* Puts the file or the feed into the store, and applies the entries after it. */
 static Status
 restore_content(Restore *restore)
@@ -588,9 +614,9 @@ restore_content(Restore *restore)
 		status = store_forget_full(restore->store);
 	if (status != RUSD_OK)
 		return status;
-	/* [restore-15] */
-	if (plan->automatic != NULL && (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0)
-		return RUSD_OK;
+	if (plan->archive != NULL && (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0 &&
+		(plan->automatic != NULL || plan->bump == 0))
+		return restore_defer_bump(restore);
 	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */
 	revision = Max(store_root(restore->store)->revision, plan->bump_from);
 	if (restore->plan->bump == 0)

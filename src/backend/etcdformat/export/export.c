@@ -475,11 +475,16 @@ static Status
 list_standby(const ListBuilder *lists)
 {
 	Bytes record;
+	int64_t bumped;
 	Status status;
 
 	if ((lists->snapshot->root.alarms & ROOT_FOLLOWS) == 0)
 		return RUSD_OK;
-	status = store_export_standby(lists->snapshot, lists->arena, &record);
+	status = store_read_standby_bump(lists->snapshot, &bumped);
+	if (status == RUSD_OK && bumped != 0)
+		status = add_number(lists, SCHEMA_META, SCHEMA_META_STANDBY_BUMP, (uint64_t) bumped);
+	if (status == RUSD_OK)
+		status = store_export_standby(lists->snapshot, lists->arena, &record);
 	if (status == RUSD_OK)
 		status = add_copy(lists, SCHEMA_META, SCHEMA_META_STANDBY, record);
 	/* A salvage may have lost the record. */

@@ -94,10 +94,14 @@ extern bool catalog_remove_marker(const Catalog *catalog, const char *kind, cons
 extern const char *catalog_target(int64_t revision, uint64_t wall_ms,
 								  char target[CATALOG_NAME_BYTES]);
 
+/* A restored standby's second marker has this target, and the revision after its promotion. */
+#define TARGET_STANDBY "standby"
+
 /* What the markers of earlier automatic restores say. */
 typedef struct CatalogRestores
 {
 	int64_t revision;     /* the highest at which a restored cluster has begun, or 0 */
+	int64_t standby_bump; /* if the history began as a restored standby; not in `revision` */
 	bool is_target_used;  /* the history may descend from a restore to the target */
 	bool has_later_start; /* a cluster was restored after the history began */
 	uint64_t stored_ns;   /* of the newest marker */

@@ -47,6 +47,14 @@ typedef struct RestoreCheck
 	bool (*hash)(const Archive *archive, RestoredHash *hash);
 } RestoreCheck;
 
+/*
+ * The bump of an automatic restore, and of a restored standby's promotion.
+ *
+ * The lost cluster may have written without archiving.  This covers 115 days at 100,000 writes per
+ * second, and JSON clients with 53-bit integers still allow 9,000 restores.
+ */
+#define RESTORE_BUMP UINT64_C(1000000000000)
+
 typedef struct RestorePlan
 {
 	BoltFile *file;
@@ -72,6 +80,7 @@ typedef struct RestorePlan
 	uint64_t *origin;       /* if set, receives the origin of the new member (history/identity.h) */
 	/* Set by an automatic restore.  It is completed, and stored in the new member. */
 	RestoredRecord *automatic;
+	int64_t *standby_bump; /* if set, receives the revision after a standby's promotion */
 } RestorePlan;
 
 /*

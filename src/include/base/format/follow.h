@@ -13,7 +13,8 @@
  *	  FORGET	no items: removes users and roles, in batches.  A protected standby refuses it
  *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
- *	  END		no items: the cluster serves clients from now on
+ *	  END		no items: the cluster serves clients from now on.  After a restore, it bumps the
+ *				revision, unless a VERSIONS entry has had a `number` since
  *
  * rusdctl encodes these entries, and a backend checks them.
  *

@@ -647,6 +647,8 @@ pages_follow(Estimate *estimate, const EntryBody *body)
 		estimate->pages += FOLLOW_FORGET_MAX * growth_auth(&estimate->depths, 0, 0);
 	else if (follow->action == FOLLOW_PRUNE)
 		estimate->pages += FOLLOW_PRUNE_MAX * growth_insert(estimate->depths.system);
+	else if (follow->action == FOLLOW_END)
+		estimate->pages *= 2;
 	return RUSD_OK;
 }
 

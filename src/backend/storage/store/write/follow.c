@@ -243,6 +243,49 @@ store_import_standby_auth(Store *store, Bytes record)
 	return store_import_auth(store, true, Max(copied.auth_revision, store->auth.revision));
 }
 
+/* ---- the revision after a promotion ---- */
+
+/*
+ * A restore may have undone an earlier promotion, whose revisions clients have seen [restore-15].
+ * Only a restore writes this record, so all members have the level that knows it.
+ */
+#define BUMP_RECORD_NAME "follow-bump"
+
+Status
+store_read_standby_bump(const Snapshot *snapshot, int64_t *revision)
+{
+	TreeHint hint = {0};
+	TreeCell cell;
+	Status status = system_find(snapshot, BUMP_RECORD_NAME, (Bytes){0}, &cell);
+
+	*revision = 0;
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	if (cell.value_length != sizeof(*revision))
+		return RUSD_DAMAGED;
+	return tree_read_value(snapshot->access, &cell, 0, revision, sizeof(*revision), &hint);
+}
+
+Status
+store_import_standby_bump(Store *store, int64_t revision)
+{
+	return system_put(store, BUMP_RECORD_NAME, (Bytes){0},
+					  (Bytes){(const uint8_t *) &revision, sizeof(revision)});
+}
+
+/* Removes the record.  *revision is 0 if there was none. */
+static Status
+take_bump(Store *store, int64_t *revision)
+{
+	Snapshot snapshot;
+	Status status;
+
+	store_building(store, &snapshot);
+	status = store_read_standby_bump(&snapshot, revision);
+	return status == RUSD_OK && *revision != 0 ? system_remove(store, BUMP_RECORD_NAME, (Bytes){0})
+											   : status;
+}
+
 /* ---- start ---- */
 
 /*
@@ -333,6 +376,9 @@ import_versions(Store *store, const EntryFollow *follow, ApplyResult *result)
 		result->status = RUSD_TOO_MANY_LEASES;
 		return status;
 	}
+	/* rusdctl follow names a revision only once it has verified that the source has this history. */
+	if (status == RUSD_OK && follow->number != 0)
+		status = take_bump(store, &(int64_t){0});
 	for (uint32_t i = 0; i < follow->count && status == RUSD_OK;
 		 i++, version = version_next(version))
 	{
@@ -447,6 +493,7 @@ import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 static Status
 finish_migration(Store *store, ApplyResult *result)
 {
+	int64_t bumped = 0;
 	FollowRecord record;
 	Status status = follow_read_record(store, &record);
 
@@ -460,6 +507,10 @@ finish_migration(Store *store, ApplyResult *result)
 	status = system_remove(store, FOLLOW_RECORD_NAME, (Bytes){0});
 	if (status == RUSD_OK)
 		status = store_import_auth(store, record.auth_enabled != 0, record.auth_revision);
+	if (status == RUSD_OK)
+		status = take_bump(store, &bumped);
+	if (status == RUSD_OK && bumped > store->state.revision)
+		status = store_import_compaction(store, bumped);
 	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
 	if (!store_repeats(store))
 		log_info("this cluster has replaced the old cluster, and serves clients from now on",

@@ -37,7 +37,7 @@ def test_releases_without_buckets(shell, minio, program, commit):  # noqa: F811
     for source in "--archive archive", "--archive-remote " + REMOTE:
         lose_volume(node)
         shell.run("rclone copy archive %s; rusdctl snapshot restore %s --data-dir %s --initial-cluster default=http://127.0.0.1:%d "
-                  "--initial-advertise-peer-urls http://127.0.0.1:%d" % (REMOTE, source, node.data, node.peer, node.peer))
+                  "--initial-advertise-peer-urls http://127.0.0.1:%d --initial-cluster-token restored" % (REMOTE, source, node.data, node.peer, node.peer))
         node.start()
         assert shell.run("rusdctl get replayed --print-value-only") == "value\n"
 

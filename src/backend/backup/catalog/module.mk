@@ -10,3 +10,4 @@ SERVER_OBJS += src/backend/backup/catalog/replay.o
 SERVER_OBJS += src/backend/backup/catalog/targettime.o
 SERVER_OBJS += src/backend/backup/catalog/stream.o
 SERVER_OBJS += src/backend/backup/catalog/lineage.o
+SERVER_OBJS += src/backend/backup/catalog/summary.o

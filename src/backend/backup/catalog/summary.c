@@ -187,7 +187,8 @@ static void
 add_directory(Summary *summary, const char *directory)
 {
 	/* With this purpose, the message about a corrupt part has no advice for a restore. */
-	Archive archive = {.catalog = summary->catalog, .purpose = PURPOSE_CHANGES};
+	Archive archive = {
+		.catalog = summary->catalog, .purpose = PURPOSE_CHANGES, .stop_index = UINT64_MAX};
 	bool is_small = false;
 	Status status;
 

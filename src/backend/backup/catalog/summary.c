@@ -18,18 +18,22 @@
 
 #define SMALL_WAL_BYTES (UINT64_C(32) << 20)
 #define SMALL_WAL_PARTS 1024
+#define POINT_INTERVAL_MS 1000
 /* The longest text of a range, without separators. */
-#define RANGE_BYTES 140
+#define RANGE_BYTES 150
 
 /* ---- one range ---- */
 
 typedef struct RangeScan
 {
+	Summary *summary;
 	Archive *archive;
 	SummaryRange range;
 	bool stops_at_point;
 	uint64_t counted_index; /* last_revision includes the writes up to this entry */
 	uint64_t write_index;   /* the last entry that may have added a revision */
+	uint64_t write_term;    /* of the first such entry after the last point, or 0 */
+	uint64_t point_ms;      /* of that point, or 0 */
 } RangeScan;
 
 static void
@@ -44,24 +48,55 @@ summary_fault(Summary *summary, const Archive *archive, Status status)
 }
 
 static Status
+end_range(RangeScan *scan)
+{
+	Summary *summary = scan->summary;
+
+	if (scan->range.last_ms < scan->range.first_ms)
+		scan->range.first_ms = scan->range.last_ms = 0;
+	if (!catalog_grow(&summary->ranges, summary->range_count, sizeof(SummaryRange)))
+		return archive_fail(scan->archive, RUSD_NO_MEMORY, "", "out of memory");
+	summary->ranges[summary->range_count++] = scan->range;
+	return RUSD_OK;
+}
+
+static Status
 scan_entry(void *arg, const WalRecordHeader *record)
 {
 	RangeScan *scan = arg;
+	SummaryRange *range = &scan->range;
 	const EntryPoint *point = point_in(record);
 
 	if (record->kind == ENTRY_PUT || record->kind == ENTRY_DELETE_RANGE ||
 		record->kind == ENTRY_TXN || record->kind == ENTRY_LEASE_REVOKE ||
 		record->kind == ENTRY_FOLLOW)
+	{
 		scan->write_index = record->index;
+		if (scan->write_term == 0)
+			scan->write_term = record->term;
+	}
 	if (point == NULL)
 		return RUSD_OK;
 	scan->counted_index = Max(scan->counted_index, point->index);
-	scan->range.last_revision = Max(scan->range.last_revision, point->revision);
-	scan->archive->revision = scan->range.last_revision;
-	if (scan->range.first_ms == 0)
-		scan->range.first_ms = point->wall_ms;
-	/* A target time needs a later point [restore-11]. */
-	scan->range.last_ms = Max(scan->range.last_ms, Max(point->wall_ms, 1) - 1);
+	scan->archive->revision = range->last_revision = Max(range->last_revision, point->revision);
+	/* [restore-11]  The point of a later leader does not tell the time of a write. */
+	if (scan->point_ms != 0 && scan->write_term != 0 && scan->write_term != record->term &&
+		point->wall_ms > scan->point_ms + POINT_INTERVAL_MS + 1)
+	{
+		range->last_ms = scan->point_ms + POINT_INTERVAL_MS;
+		range->has_untimed_end = true;
+		if (end_range(scan) != RUSD_OK)
+			return RUSD_NO_MEMORY;
+		*range = (SummaryRange){.directory = range->directory,
+								.first_revision = range->last_revision,
+								.last_revision = range->last_revision};
+	}
+	if (range->first_ms == 0)
+		range->first_ms = point->wall_ms;
+	/* A target time needs a later point. */
+	range->last_ms = Max(range->last_ms, Max(point->wall_ms, 1) - 1);
+	scan->point_ms = point->wall_ms;
+	scan->write_term = 0;
 	return scan->stops_at_point ? RUSD_AGAIN : RUSD_OK;
 }
 
@@ -105,8 +140,11 @@ begin_at_backup(Archive *archive, const ArchivedFile *file)
 static Status
 add_range(Summary *summary, Archive *archive, const char *directory, bool reads_all)
 {
-	RangeScan scan = {.archive = archive,
-					  .range = {directory, archive->revision, archive->revision},
+	RangeScan scan = {.summary = summary,
+					  .archive = archive,
+					  .range = {.directory = directory,
+								.first_revision = archive->revision,
+								.last_revision = archive->revision},
 					  .stops_at_point = !reads_all};
 	Status status = archive_replay(archive, scan_entry, &scan);
 
@@ -119,17 +157,15 @@ add_range(Summary *summary, Archive *archive, const char *directory, bool reads_
 		{
 			summary->has_unread_parts = true;
 			scan.write_index = archive->reached_index;
+			scan.point_ms = 0;
 		}
 		scan.stops_at_point = false;
 		status = archive_replay(archive, scan_entry, &scan);
 	}
-	if (scan.range.last_ms < scan.range.first_ms)
-		scan.range.first_ms = scan.range.last_ms = 0;
 	scan.range.may_reach_further = scan.write_index > scan.counted_index;
 	scan.range.has_gap_after = archive->reached_index < archive->listed.last_index;
-	if (!catalog_grow(&summary->ranges, summary->range_count, sizeof(SummaryRange)))
-		return archive_fail(archive, RUSD_NO_MEMORY, "", "out of memory");
-	summary->ranges[summary->range_count++] = scan.range;
+	if (end_range(&scan) != RUSD_OK)
+		return RUSD_NO_MEMORY;
 	/* The archiver closes a gap with a backup.  Without one, the last writes are lost. */
 	if (status == RUSD_NOT_FOUND &&
 		archived_newest_backup(&archive->listed)->last_index > archive->reached_index)
@@ -374,8 +410,8 @@ row_add_ranges(const Summary *summary, const char *separator, char *row, size_t 
 		if (range->first_ms != 0)
 			row_add(row, size, ", times %s to %s", summary_time(first, range->first_ms),
 					summary_time(last, range->last_ms));
-		if (range->has_gap_after)
-			row_add(row, size, "%sgap", separator);
+		if (range->has_gap_after || range->has_untimed_end)
+			row_add(row, size, "%sgap%s", separator, range->has_untimed_end ? " in the times" : "");
 	}
 }
 

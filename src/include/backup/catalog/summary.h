@@ -21,6 +21,7 @@ typedef struct SummaryRange
 	uint64_t first_ms, last_ms; /* both 0 if no time can be a target */
 	bool may_reach_further;     /* writes follow whose revisions only a restore can tell */
 	bool has_gap_after;         /* the directory has later files, but no WAL leads to them */
+	bool has_untimed_end;       /* its last writes have no times, and the next range continues it */
 } SummaryRange;
 
 typedef enum SummaryDepth

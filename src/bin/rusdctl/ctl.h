@@ -171,8 +171,8 @@ extern Flag activity_flags[], cluster_flags[], compaction_flags[], defrag_flags[
 	force_new_cluster_flags[], choose_flags[], import_flags[], inspect_flags[], lock_flags[],
 	mirror_flags[], put_flags[], range_flags[], report_flags[], salvage_flags[], verify_flags[],
 	txn_flags[], undo_takeover_flags[], usage_flags[], watch_flags[];
-extern RunCommand run_history, run_recover, run_set_aside;
-extern Flag history_flags[], recover_flags[], set_aside_flags[];
+extern RunCommand run_history, run_recover, run_set_aside, run_snapshot_list;
+extern Flag history_flags[], recover_flags[], set_aside_flags[], snapshot_list_flags[];
 extern const Command alarm_group[], auth_group[], budget_group[], check_group[], completion_group[],
 	downgrade_group[], endpoint_group[], lease_group[], member_group[], role_group[],
 	snapshot_group[], user_group[];

@@ -137,7 +137,7 @@ archive_prepare(const char *local, const char *scratch, const char *token, Resto
 	/* If it is ignored, the kernel discards the exit status of children. */
 	(void) signal(SIGCHLD, SIG_DFL);
 	if (!catalog_read(&catalog, &storage, token))
-		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, storage.message);
+		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage.message));
 	if (token == NULL && catalog.has_other_token)
 		ctl_fail(EXIT_ERROR, "%s has clusters with different tokens: %s", flag,
 				 purpose == PURPOSE_REHEARSAL ? "set --initial-cluster-token"

@@ -856,6 +856,11 @@ run_save(int argc, char **argv)
 const Command snapshot_group[] = {
 	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_save, save_flags,
 	 .details = "The file appears only once it is complete.  It always uses etcd's format."},
+	{"list", "", "Show what an archive can restore", run_snapshot_list, snapshot_list_flags,
+	 "Prints each history with its state, backups and size, and its revisions and times.\n"
+	 "Changes nothing, and downloads no backup.  Exits with 1 if a file is unreadable, and\n"
+	 "with 7 if one is corrupt, or if a gap has no backup after it.",
+	 .offline = true},
 	{"choose", "DIRECTORY", "Choose which history of an archive continues", run_choose,
 	 choose_flags,
 	 "Makes that history the newest: its members may start and archive, and restores use it.\n"

@@ -457,6 +457,77 @@ def test_successor_with_another_token(site):
     assert pods.state()[0] == [b"key-early", b"key-later"]
 
 
+def test_abandoned_history_is_not_restored(site, top):
+    """The snapshot lacks an archived write, so no position shows that its cluster is the successor."""
+    pods = started(site)
+    archived(pods.seed, pods.put(b"key-early"))
+    pods.seed.stop()
+    subprocess.run([pods.program, "snapshot", "save", "--data-dir", pods.seed.data, top / "saved.db"], check=True)
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-mistake"))
+    pods.lose_all()
+    restore_by_hand(pods, top / "saved.db")
+    pods.seed.flags.append("--initial-cluster-token=restored")
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-later"))
+    for options, error in ([], "different tokens"), (["--initial-cluster-token=etcd-cluster"], "has replaced this token's history"):
+        ended = pods.offline("rehearse", *options)
+        assert ended.returncode != 0 and error in ended.stderr
+        assert all(history.name + ": current" in ended.stderr for history in pods.histories())
+    listed = pods.offline("changes", "--initial-cluster-token=restored").stdout
+    assert "key-later" in listed and "key-mistake" not in listed
+
+
+def test_revision_of_two_histories(site):
+    pods = started(site)
+    first, second = pods.save(b"key-1"), pods.save(b"key-2")
+    pods.lose_all()
+    restore_by_hand(pods, *pods.remote, "--to-revision=%d" % first)
+    pods.begin(1)
+    pods.backed_up(2)
+    assert pods.put(b"key-other") == second
+    archived(pods.seed, pods.put(b"key-last"))
+    pods.seed.stop()
+    ended = pods.offline("rehearse", "--to-revision=%d" % second)
+    assert ended.returncode != 0 and "is ambiguous" in ended.stderr
+    assert all(history.name + ": " in ended.stderr for history in pods.histories())
+    for revision in first, second + 1:
+        assert pods.offline("rehearse", "--to-revision=%d" % revision).returncode == 0
+    choose(pods, pods.histories()[0])
+    pods.seed.flags += [RESTORE, "--restore-to-revision=%d" % second]
+    assert pods.come_back()[0] == [b"key-1", b"key-2"]
+
+
+def test_election_after_a_snapshot_needs_no_choice(site, top):
+    pods = started(site)
+    archived(pods.seed, pods.put(b"key"))
+    pods.seed.stop()
+    subprocess.run([pods.program, "snapshot", "save", "--data-dir", pods.seed.data, top / "saved.db"], check=True)
+    parts = pods.files(".part", 0)
+    pods.begin(1)
+    wait_until(lambda: pods.files(".part", 0) != parts, "the election is archived", every=0.1)
+    pods.lose_all()
+    restore_by_hand(pods, top / "saved.db")
+    pods.begin(1)
+    archived(pods.seed, pods.put(b"key-later"))
+
+
+@pytest.mark.parametrize("differs", ["token", "path"])
+def test_members_that_archive_apart(site, top, differs):
+    pods = started(site, count=2)
+    archived(pods.seed, pods.put(b"key"))
+    (top / "elsewhere").mkdir()
+    pods.all[1].stop()
+    pods.all[1].flags.append("--initial-cluster-token=other" if differs == "token" else "--archive-remote=%s" % (top / "elsewhere"))
+    pods.launch(pods.all[1])
+    wait_until(lambda: any(has(m, "archive-failing") and m.logged("the leader does not archive where") for m in pods.all), "a member reports it", every=0.2)
+    revision = pods.put(b"key-later")
+    for m in pods.all:
+        archived(m, revision)
+    ended = pods.offline("rehearse", "--to-revision=%d" % revision)
+    assert ended.returncode == 0, ended.stderr
+
+
 def test_parts_pass_a_hung_check(site):
     pods = started(site)
     archived(pods.seed, pods.put(b"key-1"))

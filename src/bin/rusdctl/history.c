@@ -45,6 +45,7 @@ Flag history_flags[] = {
 	 "snapshot file to read instead of the cluster; with --archive, the base backup"},
 	{"archive", FLAG_TEXT, &given.archive, "archive directory to read instead of the cluster"},
 	REMOTE_ARCHIVE_FLAGS,
+	ARCHIVE_TOKEN_FLAG,
 	{"skip-hash-check", FLAG_BOOL, &given.skip_hash_check,
 	 "accept a snapshot without a checksum, such as a copy of etcd's database"},
 	{0}};

@@ -46,6 +46,7 @@ Flag recover_flags[] = {
 	 "snapshot file to read; with --archive, the base backup"},
 	{"archive", FLAG_TEXT, &given.archive, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
+	ARCHIVE_TOKEN_FLAG,
 	{"apply", FLAG_BOOL, &given.apply, "write the plan, instead of only printing it"},
 	{"overwrite", FLAG_BOOL, &given.overwrite, "also revert keys that have another value now"},
 	{"delete-new", FLAG_BOOL, &given.delete_new, "also delete keys that the source lacks"},

@@ -118,6 +118,8 @@ name_prefix(const Origin *origin, const Plan *plan)
 	hash_path(digest, origin->snapshot);
 	hash_path(digest, origin->archive);
 	hash_text(digest, remote_archive);
+	if (archive_token != NULL)
+		hash_text(digest, archive_token);
 	hash_text(digest, plan->pattern);
 	for (size_t i = 0; i < plan->range_count; i++)
 	{

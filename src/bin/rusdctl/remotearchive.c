@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/catalog/lineage.h"
 #include "ctl.h"
 #include "remotearchive.h"
 
@@ -23,11 +24,21 @@
 
 const char *remote_archive;
 const char *remote_archive_program = "rclone";
+const char *archive_token;
+const char *archive_token_hint;
+/* None was given, and the archive has several that lead to one history. */
+static bool has_adopted_token;
 
 static void
 remote_archive_warn(const char *text)
 {
 	(void) fprintf(stderr, "Warning: %s\n", text);
+}
+
+static void
+remote_archive_show(const char *row)
+{
+	(void) fprintf(stderr, "%s\n", row);
 }
 
 static int
@@ -70,6 +81,23 @@ remote_archive_record(const Catalog *catalog, bool has_succeeded)
 						: catalog_put_marker(catalog, MARKER_REHEARSAL_FAILED, "")))
 		ctl_fail(EXIT_ERROR, "could not record the rehearsal in the archive: %s",
 				 catalog->storage->message);
+}
+
+static void
+remote_archive_record_all(Catalog *catalog, bool has_succeeded)
+{
+	if (!has_adopted_token)
+		remote_archive_record(catalog, has_succeeded);
+	for (uint32_t i = 0; i < catalog->history_count && has_adopted_token; i++)
+	{
+		uint32_t first = 0;
+
+		catalog->token = catalog->histories[i].token;
+		while (catalog->histories[first].token != catalog->token)
+			first++;
+		if (first == i)
+			remote_archive_record(catalog, has_succeeded);
+	}
 	if (has_succeeded)
 		printf("The latest backup and the WAL after it restore\n");
 }
@@ -110,10 +138,40 @@ remote_archive_supervise(const Archive *archive)
 			EXIT_ERROR,
 			"the comparison with the cluster is incomplete, so this rehearsal is not recorded");
 	if (archive->purpose == PURPOSE_REHEARSAL && !archive_has_target(archive))
-		remote_archive_record(archive->catalog, status == 0);
+		remote_archive_record_all(archive->catalog, status == 0);
 	else if (archive->purpose == PURPOSE_REHEARSAL && status == 0)
 		printf("The archive restores to the target\n");
 	exit(status);
+}
+
+static void
+remote_archive_read(Catalog *catalog, Storage *storage, const char *flag, const char *token)
+{
+	catalog_free(catalog);
+	if (!catalog_read(catalog, storage, token))
+		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage->message));
+}
+
+static void
+remote_archive_select(const Archive *archive, Storage *storage, const char *flag)
+{
+	Catalog *catalog = archive->catalog;
+	const char *token = archive_token != NULL ? archive_token : archive_token_hint;
+
+	remote_archive_read(catalog, storage, flag, token);
+	if (archive_token == NULL && token != NULL && !catalog->has_own_token)
+		remote_archive_read(catalog, storage, flag, token = NULL);
+	if (!catalog->has_other_token || (token != NULL && catalog->has_own_token))
+		return;
+	has_adopted_token = token == NULL && lineage_adopt_token(catalog);
+	if (has_adopted_token)
+		return;
+	if (catalog->is_incomplete)
+		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage->message));
+	archive_show_histories(archive);
+	ctl_fail(EXIT_ERROR, "%s has %s: set %s, or add the directory of one history to the path", flag,
+			 token == NULL ? "clusters with different tokens" : "no history with this token",
+			 token == NULL ? "--initial-cluster-token" : "another --initial-cluster-token");
 }
 
 Archive *
@@ -132,16 +190,17 @@ archive_prepare(const char *local, const char *scratch, const char *token, Resto
 		ctl_fail(EXIT_ERROR, "--archive is empty");
 	storage = local != NULL ? storage_directory(local)
 							: storage_remote(remote_archive_program, remote_archive);
-	archive = (Archive){
-		.catalog = &catalog, .target = target, .purpose = purpose, .warn = remote_archive_warn};
+	archive = (Archive){.catalog = &catalog,
+						.target = target,
+						.purpose = purpose,
+						.warn = remote_archive_warn,
+						.show = remote_archive_show};
 	/* If it is ignored, the kernel discards the exit status of children. */
 	(void) signal(SIGCHLD, SIG_DFL);
-	if (!catalog_read(&catalog, &storage, token))
-		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage.message));
-	if (token == NULL && catalog.has_other_token)
-		ctl_fail(EXIT_ERROR, "%s has clusters with different tokens: %s", flag,
-				 purpose == PURPOSE_REHEARSAL ? "set --initial-cluster-token"
-											  : "add the subdirectory of one history to the path");
+	if (token != NULL)
+		remote_archive_read(&catalog, &storage, flag, token);
+	else
+		remote_archive_select(&archive, &storage, flag);
 	if (local != NULL && purpose != PURPOSE_REHEARSAL)
 		return &archive;
 	if ((mkdir(scratch, 0700) != 0 && errno != EEXIST) || mkdtemp(directory) == NULL)

@@ -14,6 +14,7 @@
 
 extern const char *remote_archive;
 extern const char *remote_archive_program;
+extern const char *archive_token;
 
 #define REMOTE_ARCHIVE_FLAGS                                                                       \
 	{"archive-remote", FLAG_TEXT, &remote_archive, "archive that rclone reaches: REMOTE:PATH"},    \
@@ -21,9 +22,18 @@ extern const char *remote_archive_program;
 		"rclone-program", FLAG_TEXT, &remote_archive_program, "name or path of rclone", "rclone"   \
 	}
 
+#define ARCHIVE_TOKEN_FLAG                                                                         \
+	{                                                                                              \
+		"initial-cluster-token", FLAG_TEXT, &archive_token, "token of the archived cluster",       \
+			"the only one"                                                                         \
+	}
+
+/* The token of a cluster that is to be restored.  It selects a history only if the archive has it. */
+extern const char *archive_token_hint;
+
 /*
- * Reads the catalogue of --archive-remote or of the directory `local`, or ends the program.  `token`
- * may be NULL.
+ * Reads the catalogue of --archive-remote or of the directory `local`, or ends the program.  If
+ * `token` is NULL, archive_token counts.
  *
  * A remote archive or a rehearsal gets a temporary directory in `scratch`, and the function returns in
  * a child.  The parent waits, removes the directory, records a rehearsal that has no target, and exits

@@ -246,6 +246,7 @@ static bool shows_times;
 static Flag changes_flags[] = {
 	{"archive", FLAG_TEXT, &directory, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
+	ARCHIVE_TOKEN_FLAG,
 	{"after-revision", FLAG_INT, &after_revision, "list changes after this revision", "the oldest"},
 	{"exact-key", FLAG_TEXT, &exact_key, "list only changes of this key"},
 	{"key", FLAG_TEXT, &ambiguous_key, "private key for --cert; otherwise the same as --exact-key"},
@@ -530,6 +531,7 @@ run_restore(int argc, char **argv)
 		printf("Nothing restored: %s already has a member\n", restore_target());
 		return 0;
 	}
+	archive_token_hint = option_count(restore_flags, "initial-cluster-token") > 0 ? token : NULL;
 	source = archive_source(argc > 0 ? checked_snapshot(argv[0]) : NULL, archive, target, false);
 	if (source.archive != NULL)
 		source.archive->skips_digest = skip_hash_check;

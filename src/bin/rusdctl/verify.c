@@ -216,6 +216,7 @@ Flag salvage_flags[] = {
 	{"wal-dir", FLAG_LIST, &wal_dir, "moved WAL directories, one for each --data-dir"},
 	{"archive", FLAG_TEXT, &archive, "archive directory with backups and WAL parts"},
 	REMOTE_ARCHIVE_FLAGS,
+	ARCHIVE_TOKEN_FLAG,
 	{"accept-data-loss", FLAG_BOOL, &accepts_loss,
 	 "write what is readable, with a bumped and compacted revision"},
 	{"root-password-file", FLAG_TEXT, &root_password_file,

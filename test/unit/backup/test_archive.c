@@ -470,6 +470,17 @@ a_target_after_the_end_is_not_reached(void **state)
 	assert_string_equal(end_for(20001), "only 20");
 }
 
+/* The entries 11 and 12 are of a leader that has logged no point after them. */
+static void
+writes_without_times_make_a_time_ambiguous(void **state)
+{
+	(void) state;
+	put_part(part_make_behind(CLUSTER, 1, 30, 13, 0), 1, 30, 0);
+	assert_string_equal(end_for(11000), "10");
+	assert_non_null(strstr(end_for(11001), "with a revision from 100 to 150"));
+	assert_string_equal(end_for(19999), "15");
+}
+
 /* Even root cannot open a link to itself. */
 static void
 add_unreadable(const char *name)
@@ -593,6 +604,7 @@ main(void)
 		TEST(a_jump_of_the_clock_ends_no_restore),
 		TEST(overlapping_parts_pass_a_time_once),
 		TEST(a_target_after_the_end_is_not_reached),
+		TEST(writes_without_times_make_a_time_ambiguous),
 		TEST(unreadable_files_matter_only_after_the_backup),
 		TEST(histories_are_not_passed_over_silently),
 		TEST(a_chosen_directory_stands_for_its_own_history),

@@ -271,6 +271,8 @@ typedef struct ArchiveView
 	uint32_t doubts;          /* counts the reasons to list it nevertheless */
 	uint32_t doubts_listed;
 	uint32_t waits; /* checks that found this member still behind the archive */
+	uint64_t unmarked_term, unmarked_ns; /* since when the marker of that leader is missing */
+	bool is_apart;                       /* the leader archives elsewhere */
 	bool rehearsal_failed;
 	uint64_t rehearsal_ns; /* of the last success, or of the first use of the archive */
 } ArchiveView;
@@ -283,7 +285,8 @@ struct MemberPosition
 	uint64_t election_term;
 	bool has_leader;
 	bool is_leader;
-	bool is_ready; /* the applier has opened the store */
+	bool marks_leader; /* the cluster has several members, which all know catalog_put_leader() */
+	bool is_ready;     /* the applier has opened the store */
 };
 
 /* The running or last job of a lane.  Times are monotonic. */

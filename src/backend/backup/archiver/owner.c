@@ -8,6 +8,7 @@
 
 #include "backup/catalog/lineage.h"
 #include "base/port/clock.h"
+#include "base/port/fault.h"
 #include "destination_int.h"
 
 #define CHOOSE "rusdctl snapshot choose --archive-remote REMOTE:PATH DIRECTORY"
@@ -17,6 +18,9 @@
 /* Other directories are listed in the first checks after the top level has changed, then rarely. */
 #define JUDGE_FIRST_CHECKS 3
 #define JUDGE_EVERY_CHECKS 60
+/* A new leader stores its marker in its next check, which is due after 12 timeouts or a minute. */
+#define LEADER_MARK_TIMEOUTS 18
+#define LEADER_MARK_MAX_NS (90 * NS_PER_S)
 
 /* The file tells a restore that there are writes that this directory lacks. */
 SendResult
@@ -149,6 +153,33 @@ owner_locate(Destination *place, Catalog *catalog)
 	return destination_result(place, owner_update_markers(place, catalog));
 }
 
+/* [archive-20] */
+static void
+owner_compare_with_leader(Destination *place, const Catalog *catalog)
+{
+	ArchiveView *view = place->view;
+	MemberPosition own;
+
+	place->settings->read_position(&own);
+	if (own.marks_leader && own.is_leader)
+		catalog_put_leader(catalog, place->history_id, own.election_term);
+	if (!own.marks_leader || !own.has_leader || own.is_leader || FAULT(archive_leader_unmarked) ||
+		catalog_leader_term(catalog, place->history_id) >= own.election_term)
+	{
+		view->is_apart = false;
+		return;
+	}
+	if (view->unmarked_term != own.election_term)
+		view->unmarked_ns = catalog->read_ns;
+	view->unmarked_term = own.election_term;
+	view->is_apart = catalog->read_ns - view->unmarked_ns >=
+					 Min(LEADER_MARK_TIMEOUTS * place->settings->timeout_ns, LEADER_MARK_MAX_NS);
+	if (view->is_apart)
+		log_error("the leader does not archive where this member does: give all members the same "
+				  "--archive-remote and --initial-cluster-token, or repair the leader's archiving",
+				  LOG_TEXT("directory", view->history.name));
+}
+
 /* [archive-12] */
 SendResult
 owner_judge(Destination *place, Catalog *catalog)
@@ -159,6 +190,7 @@ owner_judge(Destination *place, Catalog *catalog)
 	const CatalogHistory *rival, *replacer;
 	MemberPosition position;
 
+	owner_compare_with_leader(place, catalog);
 	if (pulse != view->pulse || view->standing != STANDING_CURRENT || view->is_replaced ||
 		view->was_refused)
 		view->quiet_checks = 0;

@@ -77,7 +77,8 @@ archiver_status(Archiver *archiver)
 	ArchiveStatus status = {
 		.is_stopped = archiver->is_foreign || archiver->view.standing == STANDING_NEWCOMER,
 		.is_failing = archiver->view.standing == STANDING_CONTESTED || archiver->view.was_refused ||
-					  facts->staging_fails || archiver->schedule.attempts.is_failing,
+					  archiver->view.is_apart || facts->staging_fails ||
+					  archiver->schedule.attempts.is_failing,
 		.is_behind = !archiver->is_foreign && !is_held && is_behind(archiver)};
 
 	/* A file that was discarded will not be copied any more. */

@@ -12,6 +12,7 @@
 
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
+#include "backup/catalog/summary.h"
 #include "base/port/fault.h"
 #include "etcdformat/bolt/schema.h"
 #include "storage_int.h"
@@ -223,7 +224,7 @@ static int64_t
 revision_bound(const PartHeader *part)
 {
 	int64_t revision = part->last_revision;
-	uint64_t counted = part->last_index;
+	uint64_t counted = 0;
 	const WalRecordHeader *record;
 
 	for (record = part_first(part); record != NULL; record = part_next(part, record))
@@ -232,17 +233,16 @@ revision_bound(const PartHeader *part)
 	for (record = part_first(part); record != NULL; record = part_next(part, record))
 		revision += record->index > counted &&
 					(record->kind == ENTRY_PUT || record->kind == ENTRY_DELETE_RANGE ||
-					 record->kind == ENTRY_TXN);
+					 record->kind == ENTRY_TXN || record->kind == ENTRY_LEASE_REVOKE);
 	return revision;
 }
 
-/* Raises highest_revision to the end of the history.  Returns its cluster, or 0 if that is unknown. */
-static uint64_t
-read_history_end(Archive *archive)
+uint64_t
+archive_read_end(Archive *archive)
 {
 	const ArchivedFiles *listed = &archive->listed;
 	uint64_t cluster_id = 0;
-	int64_t revision = 0;
+	int64_t revision = 0, unmarked = 0;
 
 	for (uint32_t i = 1; i <= Min(listed->count, END_FILES_MAX) && revision == 0; i++)
 	{
@@ -251,7 +251,10 @@ read_history_end(Archive *archive)
 
 		if (!file->is_backup && archive_read_part(archive, file, true, &header) == RUSD_OK)
 		{
-			revision = revision_bound(header);
+			if (header->last_revision != 0)
+				revision = revision_bound(header) + unmarked;
+			else
+				unmarked += revision_bound(header);
 			cluster_id = header->cluster_id;
 			free(header);
 		}
@@ -296,7 +299,7 @@ static Status
 use_given_backup(Archive *archive)
 {
 	Status status = read_position(archive, archive->file);
-	uint64_t cluster_id = *archive->history != '\0' ? read_history_end(archive) : 0;
+	uint64_t cluster_id = *archive->history != '\0' ? archive_read_end(archive) : 0;
 
 	if (status == RUSD_OK && cluster_id != 0 && cluster_id != archive->cluster_id)
 		return RUSD_END;
@@ -320,8 +323,8 @@ set_location(Archive *archive, const char *name)
 					*name != '\0' ? "/" : "", name);
 }
 
-static Status
-enter_history(Archive *archive, const char *name)
+Status
+archive_enter(Archive *archive, const char *name)
 {
 	Status status;
 
@@ -342,7 +345,7 @@ try_history(Archive *archive)
 		return RUSD_END;
 	/* Without a target, the replay itself reaches the highest revision. */
 	if (archive_has_target(archive) && archive->purpose != PURPOSE_CHANGES)
-		(void) read_history_end(archive);
+		(void) archive_read_end(archive);
 	return choose_backup(archive);
 }
 
@@ -382,7 +385,7 @@ note_replaced(Archive *archive, const CatalogHistory *history, uint64_t last_ind
 static Status
 open_flat(Archive *archive)
 {
-	Status status = enter_history(archive, "");
+	Status status = archive_enter(archive, "");
 	CatalogHistory named;
 
 	/* The path may end with the directory of a history. */
@@ -426,8 +429,8 @@ advise_choice(Archive *archive, Status status)
 			continue;
 		if (strlen(archive->message) + strlen(lead) + CHOICE_BYTES >= sizeof(archive->message))
 			break;
-		if (enter_history(&reader, source->name) == RUSD_OK)
-			(void) read_history_end(&reader);
+		if (archive_enter(&reader, source->name) == RUSD_OK)
+			(void) archive_read_end(&reader);
 		archive_close(&reader);
 		(void) strftime(
 			time, sizeof(time), "%FT%TZ",
@@ -439,16 +442,16 @@ advise_choice(Archive *archive, Status status)
 	return status;
 }
 
-/* A descendant with another token is either the cluster itself, or a clone next to it. */
+/* [restore-19]  Moves *current to the directory of this cluster that reaches furthest. */
 static Status
-check_other_tokens(Archive *archive, CatalogHistory *history)
+check_other_tokens(Archive *archive, CatalogHistory **current)
 {
 	Catalog *catalog = archive->catalog;
-	CatalogHistory *successor = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
-	const CatalogHistory any_directory = {.id = history->id, .has_record = true};
+	const CatalogHistory *own = *current;
+	TokenVerdict verdict = tokens_judge(catalog, *current);
+	CatalogHistory *successor = verdict.successor;
 
-	if (FAULT(archive_token_hides_child))
-		return RUSD_OK;
+	*current = verdict.furthest;
 	if (successor != NULL && lineage_stand_in(catalog, successor) == NULL)
 		return advise_choice(
 			archive,
@@ -461,21 +464,14 @@ check_other_tokens(Archive *archive, CatalogHistory *history)
 			"token, or " RUN_CHOOSE " %s to move it to this one, or with %s to give up its writes",
 			successor->name,
 			catalog_name_history(successor->sequence, catalog->token, successor->id).name,
-			history->name);
-	for (CatalogHistory *later = catalog->histories;
-		 later < catalog->histories + catalog->history_count; later++)
-	{
-		if (later->token == catalog->token ||
-			(later->id == history->id
-				 ? catalog_measure(catalog, later)->end.index <= history->end.index
-				 : !lineage_follows(catalog, later, &any_directory)))
-			continue;
-		(void) archive_fail(archive, RUSD_OK, "",
-							NOT_LATEST
-							"%s, with another --initial-cluster-token, descends from this history",
-							later->name);
-		archive->warn(archive->message);
-	}
+			own->name);
+	if (verdict.descendant == NULL)
+		return RUSD_OK;
+	(void) archive_fail(archive, RUSD_OK, "",
+						NOT_LATEST
+						"%s, with another --initial-cluster-token, descends from this history",
+						verdict.descendant->name);
+	archive->warn(archive->message);
 	return RUSD_OK;
 }
 
@@ -489,6 +485,7 @@ find_current_history(Archive *archive, CatalogHistory **current)
 		archive->file == NULL
 			? NULL
 			: catalog_find(catalog, backup_meta_number(archive->file, SCHEMA_META_HISTORY, 0));
+	CatalogHistory *furthest;
 	Status status = RUSD_OK;
 
 	*current = NULL;
@@ -496,18 +493,31 @@ find_current_history(Archive *archive, CatalogHistory **current)
 		if (catalog->histories[i].is_current &&
 			(*current == NULL || catalog->histories[i].stored_ns >= (*current)->stored_ns))
 			*current = &catalog->histories[i];
+	if (count > 1 && (furthest = lineage_only_history(catalog)) != NULL)
+	{
+		*current = furthest;
+		count = 1;
+	}
+	/* A new token's directory begins empty. */
+	for (CatalogHistory *own = catalog->histories, *source;
+		 count == 0 && own < catalog->histories + catalog->history_count; own++)
+		if (own->token == catalog->token && (source = lineage_stand_in(catalog, own)) != NULL &&
+			source->id == own->id && lineage_replacer(catalog, own, BY_OWN_TOKEN) == NULL)
+			*current = own;
 	if (count > 1 && given != NULL)
 		*current = given;
 	else if (count > 1)
 		status = advise_choice(
 			archive, archive_fail(archive, RUSD_INVALID, "", "several histories are current"));
-	else if (count == 1)
-		status = check_other_tokens(archive, *current);
+	else if (*current != NULL)
+		status = check_other_tokens(archive, current);
 	if (status != RUSD_OK && archive->purpose == PURPOSE_CHANGES)
 	{
 		archive->warn(archive->message);
 		return RUSD_OK;
 	}
+	if (status != RUSD_OK)
+		archive_show_histories(archive);
 	return status;
 }
 
@@ -543,9 +553,17 @@ pass_chosen_directory(Archive *archive, bool was_chosen_again)
 	return RUSD_END;
 }
 
-/* Walks up the ancestors. */
+/* No choice of such a directory would help, and choose_backup() says so. */
+static bool
+lacks_backup(const Archive *archive)
+{
+	return archive->listed.count > 0 && next_backup(archive, NULL, 1) == NULL &&
+		   !archive->listed.is_chosen && !archive_has_target(archive) && archive->file == NULL;
+}
+
+/* Walks up the ancestors, and sets *source to the last. */
 static Status
-open_history_or_ancestor(Archive *archive, CatalogHistory *history)
+open_history_or_ancestor(Archive *archive, CatalogHistory *history, CatalogHistory **source)
 {
 	Catalog *catalog = archive->catalog;
 	const ArchivedFiles *listed = &archive->listed;
@@ -555,10 +573,12 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history)
 	while (history != NULL && status == RUSD_END)
 	{
 		CatalogHistory *parent = lineage_parent(catalog, catalog_measure(catalog, history));
+		CatalogHistory *twin;
 
-		status = enter_history(archive, history->name);
+		status = archive_enter(archive, history->name);
 		/* A choice has settled a refusal, but a target may lie in entries that it has abandoned. */
-		if (status == RUSD_OK && (!was_chosen || archive->is_older_history))
+		if (status == RUSD_OK && (!was_chosen || archive->is_older_history) &&
+			!lacks_backup(archive))
 			status = check_refusal(archive);
 		if (status != RUSD_OK)
 			return status;
@@ -581,6 +601,11 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history)
 		else if (status == RUSD_OK)
 			note_replaced(archive, history, Max(archive->index, listed->wal_end));
 		was_chosen |= listed->is_chosen;
+		*source = history;
+		/* The walk must only go back, or it might never end. */
+		if (status == RUSD_END && parent != NULL && parent->id != history->id &&
+			(twin = tokens_furthest(catalog, parent)) < history)
+			parent = twin;
 		/* A given backup may belong to any history. */
 		history = parent == NULL && archive->file != NULL && history > catalog->histories
 					  ? history - 1
@@ -589,11 +614,45 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history)
 	return status;
 }
 
+/* A choice moves a history to the token in its name. */
+static CatalogHistory
+advised_name(const Archive *archive, const CatalogHistory *history)
+{
+	return catalog_name_history(history->sequence,
+								archive->purpose == PURPOSE_UNATTENDED ? archive->catalog->token
+																	   : history->token,
+								history->id);
+}
+
+/* [restore-18]  A choice names the history, until that has archived again. */
+static Status
+check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *source)
+{
+	Catalog *catalog = archive->catalog;
+	const CatalogHistory *rival;
+
+	if ((current->is_chosen && !current->has_files && current->id == source->id) ||
+		FAULT(archive_revision_unchecked) ||
+		(rival = revision_find_rival(catalog, current, source, archive->target.revision)) == NULL)
+		return RUSD_OK;
+	archive_show_histories(archive);
+	return archive_fail(archive, RUSD_INVALID, "",
+						"revision %" PRId64
+						" is ambiguous, because another history has reached it too: %s %s or %s",
+						archive->target.revision,
+						archive->purpose == PURPOSE_UNATTENDED
+							? "to give up all other writes, " RUN_CHOOSE
+							: "add a directory to the archive's path, either",
+						advised_name(archive, source).name, advised_name(archive, rival).name);
+}
+
 static Status
 open_current_history(Archive *archive)
 {
 	Catalog *catalog = archive->catalog;
-	CatalogHistory *current;
+	bool names_revision = archive->target.revision != 0 && archive->file == NULL &&
+						  archive->purpose != PURPOSE_CHANGES;
+	CatalogHistory *current, *source = NULL;
 	Status status;
 
 	set_location(archive, "");
@@ -611,11 +670,16 @@ open_current_history(Archive *archive)
 			note_replaced(archive, other, catalog_measure(catalog, other)->end.index);
 		/* Clients may have seen the revisions of a rival [restore-8]. */
 		if (current->is_chosen && archive->purpose == PURPOSE_UNATTENDED &&
-			enter_history(archive, other->name) == RUSD_OK)
-			(void) read_history_end(archive);
+			archive_enter(archive, other->name) == RUSD_OK)
+			(void) archive_read_end(archive);
 	}
 	if (status == RUSD_OK && !catalog->is_incomplete)
-		status = open_history_or_ancestor(archive, current);
+		status = open_history_or_ancestor(archive, current, &source);
+	if (status == RUSD_OK && names_revision && source != NULL)
+		status = check_revision(archive, current, source);
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].is_twin && &catalog->histories[i] != source)
+			note_replaced(archive, &catalog->histories[i], catalog->histories[i].end.index);
 	if (status == RUSD_OK && current != NULL && !current->has_backup && !archive->is_older_history)
 	{
 		(void) archive_fail(archive, RUSD_OK, "",
@@ -709,6 +773,17 @@ archive_open(Archive *archive)
 									   : check_reaches_end(archive, archive->listed.last_index);
 }
 
+void
+archive_show_histories(const Archive *archive)
+{
+	Summary summary = {.catalog = archive->catalog};
+	char row[SUMMARY_ROW_BYTES];
+
+	while (archive->show != NULL && summary_next(&summary))
+		archive->show(summary_format(&summary, "; ", row, sizeof(row)));
+	summary_close(&summary);
+}
+
 Lineage
 archive_lineage(const Archive *archive)
 {
@@ -727,13 +802,13 @@ archive_open_history(Archive *archive, uint64_t history_id)
 	Status status = RUSD_OK;
 
 	if (is_flat(catalog))
-		return enter_history(archive, "");
+		return archive_enter(archive, "");
 	for (uint32_t i = catalog->history_count; i > 0 && status == RUSD_OK; i--)
 	{
 		const CatalogHistory *history = &catalog->histories[i - 1];
 
 		if (archive->listed.count == 0 && (own == NULL || history->id == history_id))
-			status = enter_history(archive, history->name);
+			status = archive_enter(archive, history->name);
 		archive->is_older_history |= own != NULL && lineage_follows(catalog, history, own);
 	}
 	return status;

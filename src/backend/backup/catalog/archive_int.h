@@ -39,6 +39,70 @@ point_in(const WalRecordHeader *record)
 	return record->kind == ENTRY_POINT ? body : NULL;
 }
 
+/* Elections, restarts and logins add entries that change nothing that a restore keeps. */
+static inline bool
+record_is_write(const WalRecordHeader *record)
+{
+	uint32_t idle = 1u << ENTRY_EMPTY | 1u << ENTRY_MEMBER | 1u << ENTRY_MEMBER_ATTRIBUTES |
+					1u << ENTRY_CLUSTER_VERSION | 1u << ENTRY_LEVEL | 1u << ENTRY_TIME |
+					1u << ENTRY_LEASE_REMAINING | 1u << ENTRY_TOKEN | 1u << ENTRY_POINT |
+					1u << ENTRY_FULL | 1u << ENTRY_HISTORY;
+
+	return record->kind >= 32 || (idle >> record->kind & 1) == 0;
+}
+
+/* archive.c.  Lists a directory for reading. */
+extern Status archive_enter(Archive *archive, const char *name);
+/* Raises highest_revision to its end.  Returns its cluster, or 0 if that is unknown. */
+extern uint64_t archive_read_end(Archive *archive);
+
+/* compare.c.  The directory must be measured.  Has it the position, and no write after that? */
+extern bool directory_is_idle_after(Catalog *catalog, CatalogHistory *history, LogPosition up_to);
+/* Returns a lower bound of the revision at a position. */
+extern int64_t directory_revision_at(Catalog *catalog, const CatalogHistory *history,
+									 LogPosition at);
+
+typedef enum LogMatch
+{
+	LOGS_UNKNOWN,
+	LOGS_AGREE,
+	LOGS_DIFFER
+} LogMatch;
+
+/* Compares two directories at *index, where the shorter WAL ends. */
+extern LogMatch directories_match(Catalog *catalog, const CatalogHistory *a,
+								  const CatalogHistory *b, uint64_t *index);
+
+/* lineage.c.  Iterates over the entries of `later`, or only over those that name `earlier`. */
+extern const Replaced *lineage_next_entry(const Catalog *catalog, const CatalogHistory *later,
+										  const CatalogHistory *earlier, uint32_t *at);
+/* Iterates from NULL over the directories from which `later` may have inherited an entry. */
+extern CatalogHistory *lineage_next_donor(const Catalog *catalog, const CatalogHistory *later,
+										  const Replaced *entry, CatalogHistory *previous);
+/* Does an entry of another history's record reach the last write of this directory? */
+extern bool lineage_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history);
+extern bool lineage_replaces(Catalog *catalog, CatalogHistory *later, CatalogHistory *earlier);
+
+/* If the current directories all have one Raft log, returns the furthest and sets is_twin. */
+extern CatalogHistory *lineage_only_history(Catalog *catalog);
+
+/* tokens.c */
+typedef struct TokenVerdict
+{
+	CatalogHistory *furthest;   /* the directory of this cluster that a restore should read */
+	CatalogHistory *successor;  /* it may be the cluster that is meant, or is NULL */
+	CatalogHistory *descendant; /* any with another token, or NULL */
+	uint64_t last_sign_ns;      /* when the cluster last stored anything */
+} TokenVerdict;
+
+/* Both set is_twin in the directories that have the entries of the same cluster. */
+extern TokenVerdict tokens_judge(Catalog *catalog, CatalogHistory *own);
+extern CatalogHistory *tokens_furthest(Catalog *catalog, CatalogHistory *history);
+
+/* targetrevision.c.  Finds a directory that may have another state than `source`, or NULL. */
+extern CatalogHistory *revision_find_rival(Catalog *catalog, const CatalogHistory *current,
+										   CatalogHistory *source, int64_t revision);
+
 /* partcursor.c.  `name` is a file of the history, or "". */
 extern Status archive_fail(Archive *archive, Status status, const char *name, const char *format,
 						   ...) printf_like(4, 5);

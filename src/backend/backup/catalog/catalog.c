@@ -19,6 +19,7 @@
 	LINEAGE_NAME "-%" PRIu64 "-%" PRIx64 "-%" PRIu64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-"       \
 				 "%" PRIx64
 #define MARKER_RESTORED "restored"
+#define MARKER_LEADER "leader"
 
 /* ---- histories ---- */
 
@@ -219,6 +220,7 @@ catalog_measure(Catalog *catalog, CatalogHistory *history)
 	history->is_chosen = listed.is_chosen;
 	history->end.index = listed.last_index;
 	history->last_file = listed.last_file;
+	history->began_ns = listed.began_ns;
 	history->stored_ns = listed.stored_ns;
 	free(listed.files);
 	return history;
@@ -280,6 +282,40 @@ catalog_remove_marker(const Catalog *catalog, const char *kind, const char *deta
 
 	return catalog_marker_ns(catalog, kind, detail) == 0 ||
 		   storage_remove(catalog->storage, "", catalog_marker_name(catalog, kind, detail, name));
+}
+
+uint64_t
+catalog_leader_term(const Catalog *catalog, uint64_t id)
+{
+	uint64_t highest = 0, token, of, term;
+
+	for (uint32_t i = 0; i < catalog->marker_count; i++)
+		if (sscanf(catalog->markers[i].name,
+				   MARKER_LEADER "-%16" SCNx64 "-%16" SCNx64 "-%18" SCNu64, &token, &of,
+				   &term) == 3 &&
+			token == catalog->token && of == id)
+			highest = Max(highest, term);
+	return highest;
+}
+
+static const char *
+catalog_leader_detail(uint64_t id, uint64_t term, char detail[CATALOG_NAME_BYTES])
+{
+	(void) snprintf(detail, CATALOG_NAME_BYTES, "%016" PRIx64 "-%" PRIu64, id, term);
+	return detail;
+}
+
+/* No failure here may keep the leader from archiving or expiring. */
+void
+catalog_put_leader(const Catalog *catalog, uint64_t id, uint64_t term)
+{
+	uint64_t previous = catalog_leader_term(catalog, id);
+	char detail[CATALOG_NAME_BYTES];
+
+	if (previous < term &&
+		catalog_put_marker(catalog, MARKER_LEADER, catalog_leader_detail(id, term, detail)))
+		(void) catalog_remove_marker(catalog, MARKER_LEADER,
+									 catalog_leader_detail(id, previous, detail));
 }
 
 const char *
@@ -381,6 +417,26 @@ catalog_heartbeat(const Catalog *catalog, uint32_t own_sequence)
 		last.stored_ns = Max(last.stored_ns, marker->stored_ns);
 	}
 	return last;
+}
+
+uint64_t
+catalog_heartbeat_ns(const Catalog *catalog, const CatalogHistory *history)
+{
+	char prefix[CATALOG_NAME_BYTES];
+	int length = snprintf(prefix, sizeof(prefix), MARKER_ALIVE "-%016" PRIx64 "-%08" PRIu32 "-",
+						  history->token, history->sequence);
+	uint64_t last_ns = 0;
+
+	/* Clusters that began at the same time share the number, so the heartbeat may be the other's. */
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].sequence == history->sequence &&
+			catalog->histories[i].token == history->token &&
+			catalog->histories[i].id != history->id)
+			return 0;
+	for (uint32_t i = 0; i < catalog->marker_count; i++)
+		if (strncmp(catalog->markers[i].name, prefix, (size_t) length) == 0)
+			last_ns = Max(last_ns, catalog->markers[i].stored_ns);
+	return last_ns;
 }
 
 uint32_t

@@ -2,6 +2,8 @@
  * lineage.c
  *	  A directory is current unless another one replaces it up to its archived end.
  *
+ * The entries of elections and restarts do not move that end, because no write is lost with them.
+ *
  * A record applies only to earlier directories, so there is no cycle, and some directory is always
  * current.  A parent that goes on archiving becomes current again, without any message or clock.
  *
@@ -22,10 +24,9 @@ entry_names(const Replaced *entry, const CatalogHistory *history)
 		   (entry->sequence == 0 || history->sequence == 0 || entry->sequence == history->sequence);
 }
 
-/* Iterates over the entries of `later`, or only over those that name `earlier`. */
-static const Replaced *
-next_entry(const Catalog *catalog, const CatalogHistory *later, const CatalogHistory *earlier,
-		   uint32_t *at)
+const Replaced *
+lineage_next_entry(const Catalog *catalog, const CatalogHistory *later,
+				   const CatalogHistory *earlier, uint32_t *at)
 {
 	while (*at < catalog->record_count)
 	{
@@ -57,7 +58,21 @@ lineage_follows(const Catalog *catalog, const CatalogHistory *later, const Catal
 {
 	return later->sequence > earlier->sequence &&
 		   (is_same_cluster(later, earlier) || follows_by_number(later, earlier) ||
-			next_entry(catalog, later, earlier, &(uint32_t){0}) != NULL);
+			lineage_next_entry(catalog, later, earlier, &(uint32_t){0}) != NULL);
+}
+
+CatalogHistory *
+lineage_next_donor(const Catalog *catalog, const CatalogHistory *later, const Replaced *entry,
+				   CatalogHistory *previous)
+{
+	const Replaced *its;
+
+	for (CatalogHistory *other = previous != NULL ? previous + 1 : catalog->histories;
+		 other < later; other++)
+		for (uint32_t at = 0; (its = lineage_next_entry(catalog, other, NULL, &at)) != NULL;)
+			if (memcmp(its, entry, sizeof(*entry)) == 0 && lineage_follows(catalog, later, other))
+				return other;
+	return NULL;
 }
 
 /* Members use the previous directory of their history until they notice the next. */
@@ -67,9 +82,27 @@ has_outrun(Catalog *catalog, CatalogHistory *earlier, CatalogHistory *later)
 	uint64_t index = catalog_measure(catalog, later)->end.index;
 	const Replaced *entry;
 
-	for (uint32_t at = 0; (entry = next_entry(catalog, later, earlier, &at)) != NULL;)
+	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, later, earlier, &at)) != NULL;)
 		index = Max(index, entry->up_to.index);
 	return catalog_measure(catalog, earlier)->end.index > index;
+}
+
+/* Has this choice moved the directory to another token? */
+static bool
+has_moved(const Catalog *catalog, const CatalogHistory *chosen, const CatalogHistory *other)
+{
+	const Replaced *entry;
+
+	if (!chosen->is_chosen || other->id != chosen->id || other->token == chosen->token)
+		return false;
+	/* An entry has no token, and directories that were created together have the same number. */
+	for (const CatalogHistory *own = catalog->histories; own < chosen; own++)
+		if (is_same_cluster(own, chosen) && own->sequence == other->sequence)
+			return false;
+	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, chosen, other, &at)) != NULL;)
+		if (lineage_next_donor(catalog, chosen, entry, NULL) == NULL)
+			return true;
+	return false;
 }
 
 CatalogHistory *
@@ -81,6 +114,8 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 	{
 		CatalogHistory *other = &catalog->histories[i - 1];
 
+		if (has_moved(catalog, history, other))
+			return other;
 		/* A chosen directory follows its rivals too, but does not descend from them. */
 		if (!lineage_follows(catalog, history, other) ||
 			(other->id != history->id && (history->is_chosen || parent != NULL)))
@@ -110,42 +145,60 @@ was_rolled_back(const Catalog *catalog, const CatalogHistory *history)
 {
 	const Replaced *entry;
 
-	for (uint32_t at = 0; (entry = next_entry(catalog, history, NULL, &at)) != NULL;)
+	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, history, NULL, &at)) != NULL;)
 		if (entry->history_id == history->id && history->has_backup &&
 			entry->up_to.index > history->end.index)
 			return true;
 	return false;
 }
 
-/* An unreadable end is not covered.  Nor is a history with two branches, by a mere position. */
+/* An unreadable end is not covered. */
 static bool
-entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
+reaches_end(Catalog *catalog, LogPosition up_to, bool has_term, CatalogHistory *history)
 {
+	if (history->end.index > up_to.index)
+		return false;
+	if (!has_term || history->end.index == 0)
+		return true;
+	if (history->end.term == 0)
+		history->end.term =
+			archive_peek_term_in(catalog->storage, history->name, &history->last_file);
+	catalog->has_unknown_end |= history->end.term == 0;
+	return history->end.term != 0 && !logpos_lacks(up_to, history->end);
+}
+
+/* A history with two branches is not covered by a mere position. */
+static bool
+entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history, bool only_writes)
+{
+	bool names_history = entry->sequence == 0;
 	CatalogHistory *earlier;
 
-	if (entry->sequence != 0 || FAULT(archive_position_ignored))
-		return catalog_measure(catalog, history)->end.index <= entry->up_to.index ||
-			   FAULT(archive_position_ignored);
+	if (FAULT(archive_position_ignored))
+		return true;
 	for (; history != NULL;
 		 history = earlier != NULL && earlier->id == history->id ? earlier : NULL)
 	{
-		if (catalog_measure(catalog, history)->end.index > entry->up_to.index ||
-			history->was_refused || was_rolled_back(catalog, history))
+		(void) catalog_measure(catalog, history);
+		if (names_history && (history->was_refused || was_rolled_back(catalog, history)))
 			return false;
-		if (history->end.term == 0 && history->end.index != 0)
-			history->end.term =
-				archive_peek_term_in(catalog->storage, history->name, &history->last_file);
-		catalog->has_unknown_end |= history->end.index != 0 && history->end.term == 0;
-		if (history->end.index != 0 &&
-			(history->end.term == 0 || logpos_lacks(entry->up_to, history->end)))
+		if (!reaches_end(catalog, entry->up_to, names_history, history) &&
+			(!only_writes || FAULT(archive_election_counts) ||
+			 !directory_is_idle_after(catalog, history, entry->up_to)))
 			return false;
 		/* Until it has a backup, it stands for the previous directory of its history. */
-		earlier = history->has_backup ? NULL : lineage_parent(catalog, history);
+		earlier = history->has_backup || !names_history ? NULL : lineage_parent(catalog, history);
 	}
 	return true;
 }
 
-static bool
+bool
+lineage_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history)
+{
+	return entry_covers(catalog, entry, history, true);
+}
+
+bool
 lineage_replaces(Catalog *catalog, CatalogHistory *later, CatalogHistory *earlier)
 {
 	const Replaced *entry;
@@ -154,8 +207,8 @@ lineage_replaces(Catalog *catalog, CatalogHistory *later, CatalogHistory *earlie
 		return false;
 	if (follows_by_number(later, earlier))
 		return true;
-	for (uint32_t at = 0; (entry = next_entry(catalog, later, earlier, &at)) != NULL;)
-		if (entry_covers(catalog, entry, earlier))
+	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, later, earlier, &at)) != NULL;)
+		if (entry_covers(catalog, entry, earlier, later->id != earlier->id))
 			return true;
 	return is_same_cluster(later, earlier) && !has_outrun(catalog, earlier, later);
 }
@@ -207,6 +260,24 @@ lineage_mark_current(Catalog *catalog)
 	return count;
 }
 
+CatalogHistory *
+lineage_only_history(Catalog *catalog)
+{
+	CatalogHistory *end = catalog->histories + catalog->history_count, *furthest = NULL;
+
+	for (CatalogHistory *history = catalog->histories; history < end; history++)
+		if (history->is_current && (furthest == NULL || history->end.index >= furthest->end.index))
+			furthest = history;
+	for (CatalogHistory *history = catalog->histories; history < end; history++)
+		if (history->is_current && history != furthest &&
+			(history->id != furthest->id || history->was_refused || !furthest->has_backup ||
+			 directories_match(catalog, history, furthest, &(uint64_t){0}) != LOGS_AGREE))
+			return NULL;
+	for (CatalogHistory *history = catalog->histories; history < end; history++)
+		history->is_twin |= history->is_current;
+	return furthest;
+}
+
 int64_t
 lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 {
@@ -217,8 +288,8 @@ lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 	if (child == NULL || source == NULL || !lineage_replaces(catalog, child, source))
 		return 0;
 
-	for (uint32_t at = 0; (entry = next_entry(catalog, child, parent, &at)) != NULL;)
-		if (entry_covers(catalog, entry, parent))
+	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, child, parent, &at)) != NULL;)
+		if (lineage_covers(catalog, entry, parent))
 			return entry->revision;
 	return 0;
 }
@@ -240,7 +311,7 @@ inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogH
 			entry_names(&lineage->entries[n], other) && lineage->entries[n].sequence != 0;
 	}
 	for (uint32_t at = 0;
-		 (is_own || is_named) && (entry = next_entry(catalog, other, NULL, &at)) != NULL;)
+		 (is_own || is_named) && (entry = lineage_next_entry(catalog, other, NULL, &at)) != NULL;)
 	{
 		const CatalogHistory *last = catalog_find(catalog, entry->history_id);
 
@@ -285,7 +356,7 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 		if (applies && !catalog_put_record(catalog, own, *entry))
 			return false;
 	}
-	return lineage->count == 0 || next_entry(catalog, own, NULL, &(uint32_t){0}) != NULL ||
+	return lineage->count == 0 || lineage_next_entry(catalog, own, NULL, &(uint32_t){0}) != NULL ||
 		   catalog_put_record(catalog, own, (Replaced){.history_id = 0});
 }
 

@@ -11,3 +11,6 @@ SERVER_OBJS += src/backend/backup/catalog/targettime.o
 SERVER_OBJS += src/backend/backup/catalog/stream.o
 SERVER_OBJS += src/backend/backup/catalog/lineage.o
 SERVER_OBJS += src/backend/backup/catalog/summary.o
+SERVER_OBJS += src/backend/backup/catalog/compare.o
+SERVER_OBJS += src/backend/backup/catalog/targetrevision.o
+SERVER_OBJS += src/backend/backup/catalog/tokens.o

@@ -11,10 +11,13 @@
 #include "rusd.h"
 
 #include "archive_int.h"
+#include "base/port/fault.h"
 #include "etcdformat/bolt/schema.h"
 
 /* So many parts before a gap are read, because they may overlap, be corrupt or have no point. */
 #define GAP_PARTS_MAX 8
+/* A target time may lack the writes of so long before it. */
+#define LAST_SECOND_MS 1000
 
 typedef struct PartReplay
 {
@@ -26,6 +29,8 @@ typedef struct PartReplay
 	bool is_done;
 	DeferredFault fault;
 	uint64_t fault_index; /* the last one of the faulty part */
+	uint64_t write_term;  /* of the first write after stop_index that may precede the time, or 0 */
+	bool is_time_passed;
 } PartReplay;
 
 static Status
@@ -121,6 +126,38 @@ is_at_target_revision(const Archive *archive)
 	return archive->target.revision != 0 && archive->revision >= archive->target.revision;
 }
 
+/*
+ * [restore-11]  A leader that archives logs a point within a second of a write.  If the next point
+ * is another leader's, the write may be of any time since the previous one.
+ */
+static Status
+replay_entry_after_time(PartReplay *replay, const WalRecordHeader *record)
+{
+	Archive *archive = replay->archive;
+	const EntryPoint *point = point_in(record);
+	const EntryTime *time = (const void *) ((const uint8_t *) (record + 1) + sizeof(EntryHeader));
+
+	if (record->kind == ENTRY_TIME && time->wall_ms > archive->target.wall_ms)
+		replay->is_time_passed = true;
+	if (record_is_write(record) && replay->write_term == 0 && !replay->is_time_passed)
+		replay->write_term = record->term;
+	replay->is_done = point != NULL;
+	if (point != NULL && point->wall_ms <= archive->target.wall_ms)
+		return archive_fail(archive, RUSD_IO, "",
+							"a part was unreadable during the search for the target time: try "
+							"again, or use --to-revision");
+	if (point == NULL || replay->write_term == 0 || replay->write_term == record->term ||
+		archive->target.wall_ms <= archive->stop_ms + LAST_SECOND_MS ||
+		FAULT(archive_time_unchecked))
+		return RUSD_OK;
+	return archive_fail(archive, RUSD_INVALID, "",
+						"the target time is ambiguous, because the writes next to it have no "
+						"recorded times: use %s with a revision from %" PRId64 " to %" PRId64,
+						archive->purpose == PURPOSE_UNATTENDED ? "--restore-to-revision"
+															   : "--to-revision",
+						archive->revision, point->revision);
+}
+
 /* Only a later point proves that the archive has all writes up to a target time [restore-11]. */
 static Status
 replay_entry(PartReplay *replay, const WalRecordHeader *record)
@@ -131,14 +168,7 @@ replay_entry(PartReplay *replay, const WalRecordHeader *record)
 
 	replay->read_index = record->index;
 	if (record->index > archive->stop_index)
-	{
-		replay->is_done = point != NULL;
-		if (point != NULL && point->wall_ms <= archive->target.wall_ms)
-			return archive_fail(archive, RUSD_IO, "",
-								"a part was unreadable during the search for the target time: try "
-								"again, or use --to-revision");
-		return RUSD_OK;
-	}
+		return replay_entry_after_time(replay, record);
 	archive->message[0] = '\0';
 	status = replay->apply(replay->arg, record);
 	archive->reached_index = record->index;

@@ -119,7 +119,10 @@ find_stop_index(Archive *archive, const ArchivedFile *file, uint64_t begin)
 		highest_ms = Max(highest_ms, point->wall_ms);
 		if (point->wall_ms <= target_ms &&
 			(highest_ms <= target_ms || highest_ms - point->wall_ms > CLOCK_SKEW_MAX_MS))
+		{
 			archive->stop_index = record->index;
+			archive->stop_ms = point->wall_ms;
+		}
 	}
 	free(part);
 	return RUSD_OK;

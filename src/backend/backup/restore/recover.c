@@ -128,6 +128,12 @@ recover_warn(const char *text)
 	log_warn("the archive needs attention", LOG_TEXT("error", text));
 }
 
+static void
+recover_show(const char *row)
+{
+	log_info("the archive has this history", LOG_TEXT("history", row));
+}
+
 /* As in a bootstrap, the seed starts alone and adds the declared members.  Its IDs are random. */
 static bool
 recover_found(Recovery *recovery, RestorePlan *plan, InitialEntry entries[2])
@@ -192,7 +198,8 @@ recover_build(Recovery *recovery, Catalog *catalog)
 					   .scratch = recover_path(RECOVER_DOWNLOAD, download),
 					   .target = recover_choose_target(recovery, catalog),
 					   .purpose = PURPOSE_UNATTENDED,
-					   .warn = recover_warn};
+					   .warn = recover_warn,
+					   .show = recover_show};
 	RestorePlan plan = {.archive = &archive,
 						.segment_bytes = sizing_segment_bytes(),
 						.bump = RESTORE_BUMP,
@@ -425,7 +432,7 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 	Catalog catalog;
 	bool good = recover_read(&catalog, &storage, NULL);
 
-	if (good && catalog.has_other_token)
+	if (good && catalog.has_other_token && !lineage_adopt_token(&catalog))
 	{
 		catalog_free(&catalog);
 		good = recover_read(&catalog, &storage, config.initial_cluster_token);

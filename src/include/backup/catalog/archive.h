@@ -57,7 +57,8 @@ struct Archive
 	/* For PURPOSE_CHANGES without a target: begin at the newest backup before this, if any. */
 	RestoreTarget since;
 	void (*warn)(const char *text);
-	BoltFile *file; /* the base backup; NULL: archive_open() chooses one */
+	void (*show)(const char *row); /* optional: gets each history after an ambiguity */
+	BoltFile *file;                /* the base backup; NULL: archive_open() chooses one */
 	bool skips_digest;
 	uint32_t parts_max; /* see ArchivedFiles */
 
@@ -68,6 +69,7 @@ struct Archive
 	BackupFile backup;                /* unless the caller has set `file` */
 	uint64_t index, term, cluster_id; /* of the backup's last entry */
 	uint64_t stop_index;              /* the last entry up to the target time, or UINT64_MAX */
+	uint64_t stop_ms;                 /* the time in that entry */
 	uint64_t fork_index;              /* parts before the backup contradict each other here, or 0 */
 	int64_t highest_revision;         /* in this history and the later ones */
 	bool is_older_history;            /* a later one has files, but begins after the target */
@@ -92,6 +94,8 @@ archive_has_target(const Archive *archive)
 
 /* Call archive_close() even after a failure. */
 extern Status archive_open(Archive *archive);
+/* Passes the row of each history to archive->show. */
+extern void archive_show_histories(const Archive *archive);
 /* After the replay, returns what the restored cluster replaces. */
 extern Lineage archive_lineage(const Archive *archive);
 /* Only lists a history: the last one with this ID, or else the newest. */

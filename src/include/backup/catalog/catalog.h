@@ -28,7 +28,12 @@ typedef struct CatalogHistory
 	bool has_files, has_backup, is_chosen, was_refused;
 	LogPosition end; /* the term is 0 until it is needed */
 	ArchivedFile last_file;
-	uint64_t stored_ns;
+	uint64_t began_ns, stored_ns; /* of its first file of any kind, and its last part or backup */
+
+	/* The last comparison of its end with a position. */
+	LogPosition compared;
+	bool is_idle;
+	bool is_twin; /* another directory has the entries of the same cluster */
 } CatalogHistory;
 
 /* One entry of a directory's record. */
@@ -97,6 +102,14 @@ extern const char *catalog_target(int64_t revision, uint64_t wall_ms,
 /* A restored standby's second marker has this target, and the revision after its promotion. */
 #define TARGET_STANDBY "standby"
 
+/*
+ * A leader marks where it archives, so that followers with another token or path can notice.
+ * Returns the highest marked term of a history, or 0.
+ */
+extern uint64_t catalog_leader_term(const Catalog *catalog, uint64_t id);
+/* Also removes the previous marker. */
+extern void catalog_put_leader(const Catalog *catalog, uint64_t id, uint64_t term);
+
 /* What the markers of earlier automatic restores say. */
 typedef struct CatalogRestores
 {
@@ -117,6 +130,8 @@ extern bool catalog_put_restore(const Catalog *catalog, int64_t revision, const 
 extern uint32_t catalog_heartbeat_s(uint64_t archive_timeout_ns);
 extern bool catalog_put_heartbeat(Storage *storage, const CatalogHistory *history,
 								  uint32_t period_s);
+/* Returns when the last heartbeat for a directory was stored, or 0. */
+extern uint64_t catalog_heartbeat_ns(const Catalog *catalog, const CatalogHistory *history);
 /* Returns the period of the token's last heartbeat, or 0 if there is none. */
 extern uint32_t catalog_heartbeat_period_s(const Catalog *catalog);
 /* Changes with the directories, the records, and the token's heartbeats for other directories. */

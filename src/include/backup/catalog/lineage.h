@@ -27,6 +27,8 @@ typedef enum ReplacerKind
 extern CatalogHistory *lineage_replacer(Catalog *catalog, CatalogHistory *history, unsigned kinds);
 /* Sets is_current in the directories of the catalogue's token, and returns their number. */
 extern uint32_t lineage_mark_current(Catalog *catalog);
+/* Without a token, takes one if all lead to the same history [restore-19]. */
+extern bool lineage_adopt_token(Catalog *catalog);
 /* Returns the directory in which earlier states lie, or NULL. */
 extern CatalogHistory *lineage_parent(Catalog *catalog, const CatalogHistory *history);
 /* Returns the directory whose backup a restore of `history` would use, or NULL. */

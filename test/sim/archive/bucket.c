@@ -84,6 +84,16 @@ objects_copy(const Objects *objects)
 	return copy;
 }
 
+uint64_t
+objects_weight(const Objects *objects)
+{
+	uint64_t weight = 0;
+
+	for (uint32_t i = 0; i < objects->count; i++)
+		weight += objects->items[i].weight;
+	return weight;
+}
+
 Object *
 objects_find(const Objects *objects, const char *directory, const char *name)
 {
@@ -116,6 +126,8 @@ objects_put(Objects *objects, const char *directory, Object object)
 	memcpy(object.directory, directory, strlen(directory) + 1);
 	object.stored_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;
 	*(there != NULL ? there : &objects->items[objects->count++]) = object;
+	if (objects == &world.bucket)
+		oracle_note_upload(&object);
 	note_change(objects, &object, "stores");
 }
 
@@ -139,7 +151,8 @@ objects_at(const char *path)
 static bool
 is_remote(const Storage *storage)
 {
-	return world.task != NULL && objects_at(storage->path) == &world.bucket;
+	return world.task != NULL && (objects_at(storage->path) == &world.bucket ||
+								  objects_at(storage->path) == &world.elsewhere);
 }
 
 /* A request can also fail after it has taken effect. */
@@ -238,6 +251,7 @@ static PutResult
 memory_put(Storage *storage, const char *directory, const char *names, const char *local,
 		   bool replaces)
 {
+	Objects *objects = objects_at(storage->path);
 	Object files[BATCH_PARTS_MAX];
 	char name[CATALOG_NAME_BYTES];
 	size_t count = 0;
@@ -247,20 +261,22 @@ memory_put(Storage *storage, const char *directory, const char *names, const cha
 	{
 		const Object *file = objects_find(objects_at(local), "", name);
 
-		Check(file != NULL);
-		files[count++] = *file;
+		if (file != NULL)
+			files[count++] = *file;
+		has_failed |= file == NULL;
 	}
 	while (count > 0)
 	{
 		Object *file = &files[below(count)];
-		const Object *there = replaces ? NULL : objects_find(&world.bucket, directory, file->name);
+		const Object *there = replaces ? NULL : objects_find(objects, directory, file->name);
 
 		if (there != NULL)
 			has_failed |=
 				there->content.length != file->content.length ||
 				memcmp(there->content.data, file->content.data, file->content.length) != 0;
-		else if (request(storage, file->weight))
-			objects_put(&world.bucket, directory, *file);
+		else if (request(storage, file->weight) &&
+				 objects_weight(objects) + file->weight <= world.bucket_bytes)
+			objects_put(objects, directory, *file);
 		else
 			has_failed = true;
 		has_stored |= there == NULL;
@@ -280,13 +296,14 @@ memory_put_stream(Storage *storage, const char *directory, const char *name, uin
 	Check(bytes == 0 && source == NULL && arg == NULL && next_name(&name, object.name));
 	if (!request(storage, 0))
 		return false;
-	objects_put(&world.bucket, directory, object);
+	objects_put(objects_at(storage->path), directory, object);
 	return responds(storage);
 }
 
 static bool
 memory_remove(Storage *storage, const char *directory, const char *names)
 {
+	Objects *objects = objects_at(storage->path);
 	char name[CATALOG_NAME_BYTES];
 	bool good = request(storage, 0);
 
@@ -295,7 +312,7 @@ memory_remove(Storage *storage, const char *directory, const char *names)
 	while (next_name(&names, name))
 	{
 		if (responds(storage))
-			objects_remove(&world.bucket, objects_find(&world.bucket, directory, name));
+			objects_remove(objects, objects_find(objects, directory, name));
 		else
 			good = false;
 	}

@@ -12,7 +12,7 @@
 #define TOKEN_AT 9
 #define HISTORY_AT 26
 
-static bool
+bool
 has_token(const char *directory, const char *token)
 {
 	static char digests[lengthof(tokens)][17];
@@ -29,19 +29,34 @@ has_token(const char *directory, const char *token)
 	return memcmp(directory + TOKEN_AT, digest, 16) == 0;
 }
 
+uint64_t
+directory_history(const char *directory)
+{
+	return *directory != '\0' ? strtoull(directory + HISTORY_AT + 14, NULL, 16) : 0;
+}
+
 static bool
 is_in(const Object *object, uint64_t history_id, const char *token)
 {
 	return object->weight != 0 && (token == NULL || has_token(object->directory, token)) &&
-		   (history_id == 0 ||
-			strtoull(object->directory + HISTORY_AT + 14, NULL, 16) == history_id);
+		   (history_id == 0 || directory_history(object->directory) == history_id);
 }
 
-static bool
+bool
 has_files(uint64_t history_id, const char *token)
 {
 	for (uint32_t i = 0; i < world.bucket.count; i++)
 		if (is_in(&world.bucket.items[i], history_id, token))
+			return true;
+	return false;
+}
+
+bool
+has_backup(uint64_t history_id, const char *token)
+{
+	for (uint32_t i = 0; i < world.bucket.count; i++)
+		if (world.bucket.items[i].first_index == 0 &&
+			is_in(&world.bucket.items[i], history_id, token))
 			return true;
 	return false;
 }
@@ -108,31 +123,27 @@ check_promise(const History *history)
 		files[directory.count] = world.bucket.items[i];
 		files[directory.count++].directory[0] = '\0';
 	}
-	restored = files_restore(&(Catalog){.storage = &storage}, 0, PURPOSE_MANUAL, history);
+	restored =
+		files_restore(&(Catalog){.storage = &storage}, (RestoreTarget){0}, PURPOSE_MANUAL, history);
 	if (restored.status != RUSD_OK || !writes_cover(restored.state, history->promised))
 		violation("archived restores", "%s does not reach entry %" PRIx64 ": %s",
 				  history->promised_in, history->promised_index, restored.message);
 }
 
-/* A descendant with another token may be a mere clone, so a warning is enough for its writes. */
 static void
 check_automatic_restore(const char *token)
 {
 	Storage storage = objects_storage(&world.bucket);
-	Writes owed = archived_writes(0, token);
 	Restored restored;
 	Catalog catalog;
 
 	Check(catalog_read(&catalog, &storage, token));
-	restored = files_restore(&catalog, 0, PURPOSE_UNATTENDED, NULL);
+	restored = files_restore(&catalog, (RestoreTarget){0}, PURPOSE_UNATTENDED, NULL);
 	catalog_free(&catalog);
 	if (restored.status != RUSD_OK)
-		return;
-	for (uint64_t id = restored.history_id + 1; id <= world.history_count; id++)
-		if (!restored.has_warned && has_files(restored.history_id, token) &&
-			world.histories[id].parent == restored.history_id)
-			owed = writes_with(owed, archived_writes(id, NULL));
-	if (!writes_cover(writes_with(restored.state, world.given_up), owed))
+		oracle_check_refusal(token, &restored);
+	else if (!writes_cover(writes_with(restored.state, world.given_up),
+						   oracle_owed_writes(token, restored.history_id)))
 		violation("no write is passed over", "the token %s restores history %" PRIx64, token,
 				  restored.history_id);
 }
@@ -179,8 +190,12 @@ check_member(Member *member, ArchiveHold previous)
 	RecoveryPoint point = member->status.archived;
 	int order = strcmp(directory, history->promised_in);
 
+	if (member->mistake == MISTAKE_PATH)
+		return;
 	if (member->archiver.hold == ARCHIVE_HOLD_SUPERSEDED && previous != ARCHIVE_HOLD_SUPERSEDED)
 		check_hold(member);
+	history->is_recorded |= member == member->site->members && member->located_ns != 0 &&
+							member->archiver.view.chain.is_own;
 	if (member->archiver.hold == ARCHIVE_HOLD_NONE)
 		history->active_ns = world.now_ns;
 	if (!member->archiver.view.is_located || member->archiver.is_foreign)
@@ -208,6 +223,10 @@ check_election(const Site *site)
 {
 	uint64_t own = site->cluster.history.id;
 
+	/* A member that looks elsewhere campaigns, and releases the others. */
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+		if (site->members[i].mistake != MISTAKE_NONE)
+			world.histories[own].escaped_ns = world.now_ns;
 	if (world.has_lost || world.weather != BUCKET_GOOD ||
 		world.weather_ns >= site->leader->started_ns)
 		return;
@@ -216,6 +235,7 @@ check_election(const Site *site)
 		const History *child = &world.histories[id];
 
 		if (child->parent == own && child->restored_ns > site->leader->idle_ns &&
+			child->restored_ns > world.histories[own].escaped_ns &&
 			child->restored_ns > world.histories[own].chosen_ns && child->promised_ns != 0 &&
 			child->promised_ns < site->leader->started_ns &&
 			!has_files(id, tokens[site->token == tokens[0]]))

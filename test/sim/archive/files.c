@@ -20,7 +20,10 @@ file_part(const Cluster *cluster, uint64_t first, uint64_t last)
 {
 	size_t capacity = sizeof(PartHeader) + (last - first + 1) * RECORD_BYTES_MAX;
 	uint8_t *data = memset(seed_allocate(capacity), 0, capacity);
-	Object part = {.content = {data, sizeof(PartHeader)}, .state = cluster->log[last].state};
+	Object part = {.content = {data, sizeof(PartHeader)},
+				   .first_index = first,
+				   .last_index = last,
+				   .state = cluster->log[last].state};
 	PartHeader header;
 
 	part_begin(&header, cluster->id);
@@ -31,8 +34,10 @@ file_part(const Cluster *cluster, uint64_t first, uint64_t last)
 								  .term = entry->term,
 								  .kind = entry->kind,
 								  .length = sizeof(EntryHeader)};
-		EntryPoint point = {
-			.wall_ms = entry->wall_ms, .index = index - 1, .revision = entry->revision};
+		EntryPoint point = {.wall_ms = entry->wall_ms,
+							.index = index - 1,
+							.revision = entry->revision,
+							.ends_part = entry->ends_part};
 		uint8_t *payload = data + part.content.length + sizeof(record);
 
 		if (entry->kind == ENTRY_POINT)
@@ -63,6 +68,7 @@ file_backup(const Cluster *cluster, uint64_t index)
 	TestFile *file = memset(seed_allocate(sizeof(TestFile)), 0, sizeof(TestFile));
 	Object backup = {.content = {(const uint8_t *) file, sizeof(*file)},
 					 .weight = 16 * MIB,
+					 .last_index = index,
 					 .state = entry->state};
 	uint8_t numbers[3][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
 	size_t length =
@@ -97,12 +103,11 @@ typedef struct Replay
 	const History *promise;
 } Replay;
 
-static bool has_warned;
-
+/* No warning excuses a wrong result. */
 static void
-note_warning(const char *text)
+ignore_warning(const char *text)
 {
-	has_warned = *text != '\0';
+	(void) text;
 }
 
 static void
@@ -133,12 +138,13 @@ apply_entry(void *arg, const WalRecordHeader *record)
 }
 
 Restored
-files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose, const History *promise)
+files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
+			  const History *promise)
 {
 	Replay replay = {.archive = {.catalog = catalog,
-								 .target.revision = target,
+								 .target = target,
 								 .purpose = purpose,
-								 .warn = note_warning,
+								 .warn = ignore_warning,
 								 .skips_digest = true},
 					 .promise = promise};
 	Archive *archive = &replay.archive;
@@ -146,7 +152,6 @@ files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose, const Hi
 	Restored restored;
 	Bytes writes;
 
-	has_warned = false;
 	restored = (Restored){.status = archive_open(archive)};
 	if (restored.status == RUSD_OK)
 	{
@@ -162,7 +167,7 @@ files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose, const Hi
 	restored.history_id = source.id;
 	restored.state = replay.state;
 	restored.revision = archive->revision;
-	restored.has_warned = has_warned;
+	restored.highest_revision = archive->highest_revision;
 	memcpy(restored.message, archive->message, sizeof(restored.message));
 	archive_close(archive);
 	return restored;

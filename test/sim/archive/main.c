@@ -133,6 +133,8 @@ run_seed(uint64_t seed)
 	world.seed = world.random.state = seed;
 	world.now_ns = START_NS;
 	world.bucket = objects_copy(&world.bucket);
+	world.elsewhere = objects_copy(&world.bucket);
+	world.bucket_bytes = UINT64_MAX;
 	world.settings = (ArchiveSettings){.kind = &archive_kinds[ARCHIVE_TO_REMOTE],
 									   .storage = objects_storage(&world.bucket),
 

@@ -10,7 +10,10 @@
 
 /* Covers the timeout of a large upload that hangs, and the pause between backups after a loss. */
 #define SETTLE_S 30000
+#define BUMP INT64_C(1000000000000)
 
+static const RestoreTarget latest;
+static RestoreTarget last_target;
 const char *const tokens[2] = {"shop", "other"};
 
 static Restored snapshot_file;
@@ -47,6 +50,7 @@ choose(const char *directory)
 			violation("every wait ends", "%s", storage.message);
 		return false;
 	}
+	world.may_need_choice = true;
 	give_up_all_but(created.id, world.histories[created.id].latest);
 	world.histories[created.id].is_rolled_back = false;
 	world.histories[created.id].chosen_ns = world.now_ns;
@@ -59,15 +63,15 @@ choose(const char *directory)
 /* ---- restores ---- */
 
 static void
-install(Site *site, const Restored *restored, uint64_t read_ns)
+install(Site *site, const Restored *restored, uint64_t read_ns, uint32_t size)
 {
-	if (site->target != 0)
+	if (site->target.revision != 0 || site->target.wall_ms != 0)
 		give_up_all_but(0, restored->state);
 	/* The restore of a chosen history replaces it, even if its parent has stood in. */
 	for (uint32_t i = 0; i < restored->lineage.count; i++)
 		if (restored->lineage.entries[i].history_id != restored->history_id)
 			world.histories[restored->lineage.entries[i].history_id].lost_choice = true;
-	site_found(site, percent(70) ? 1 : SITE_MEMBERS, restored);
+	site_found(site, size, restored);
 	world.histories[world.history_count].restored_ns = read_ns;
 }
 
@@ -83,6 +87,7 @@ run_seed(Task *task)
 
 	while (site->cluster.id == 0 && task_sleep(built.status == RUSD_OK ? MS : 5 * NS_PER_S))
 	{
+		uint64_t uploads = world.uploads;
 		Catalog catalog;
 		bool good =
 			catalog_read(&catalog, &storage, site->token) &&
@@ -97,10 +102,15 @@ run_seed(Task *task)
 			check_no_owner(site, watch.since_ns);
 			read_ns = catalog.read_ns;
 			built = files_restore(&catalog, site->target, PURPOSE_UNATTENDED, NULL);
+			if (!task->is_killed && uploads == world.uploads)
+				oracle_check_target(site->token, site->target, &built);
+			built.revision = BUMP + Max(Max(built.revision, built.highest_revision),
+										catalog_restores(&catalog, 0, "").revision);
 		}
-		else if (catalog_put_restore(&catalog, built.revision += 1000, "latest"))
+		else if (catalog_put_restore(&catalog, built.revision, "latest"))
 		{
-			install(site, &built, read_ns);
+			oracle_check_bump(site->token, &built);
+			install(site, &built, read_ns, percent(70) ? 1 : SITE_MEMBERS);
 			each_member(site, member_start);
 		}
 		catalog_free(&catalog);
@@ -108,7 +118,7 @@ run_seed(Task *task)
 }
 
 static Restored
-restore_now(const char *token, int64_t target, ArchivePurpose purpose)
+restore_now(const char *token, RestoreTarget target, ArchivePurpose purpose)
 {
 	Storage storage = objects_storage(&world.bucket);
 	Restored restored;
@@ -117,7 +127,21 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 	Check(catalog_read(&catalog, &storage, token));
 	restored = files_restore(&catalog, target, purpose, NULL);
 	catalog_free(&catalog);
+	oracle_check_target(token, target, &restored);
 	return restored;
+}
+
+/* Mostly next to a write.  A repeated restore corrects its revision a little. */
+static RestoreTarget
+draw_target(void)
+{
+	Write write = world.writes > 0 ? world.written[below(world.writes)] : (Write){.revision = 1};
+
+	if (last_target.revision != 0 && percent(40))
+		return (RestoreTarget){.revision = last_target.revision + (int64_t) below(6)};
+	if (write.wall_ms == 0 || percent(50))
+		return (RestoreTarget){.revision = write.revision};
+	return (RestoreTarget){.wall_ms = write.wall_ms - 2000 + below(percent(50) ? 5000 : 40000)};
 }
 
 /* ---- steps ---- */
@@ -126,6 +150,7 @@ restore_now(const char *token, int64_t target, ArchivePurpose purpose)
 #define STEPS(X) \
 	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(OUTAGE) \
 	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) \
+	X(MOVE) X(MISTAKE) X(SETTINGS) X(FILL_BUCKET) X(DELETE_STAGED) \
 	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 /* clang-format on */
 #define AS_SYMBOL(name) STEP_##name,
@@ -196,7 +221,8 @@ revert_volumes(Site *site)
 		world.given_up = writes_with(world.given_up, writes_without(history->latest, kept));
 		history->latest = kept;
 		history->promised_index = 0;
-		history->is_rolled_back = true;
+		world.has_untimed_write = true;
+		history->is_rolled_back = history->has_branches = world.may_need_choice = true;
 	}
 	copied_cluster = site->cluster;
 	each_member(site, member_start);
@@ -210,39 +236,124 @@ replace_site(Step step, Site *site)
 
 	site_destroy(site);
 	site->token = tokens[is_enabled(STEP_TOKEN) && percent(30)];
-	site->target =
-		is_enabled(STEP_TARGET) && percent(40) ? 1 + (int64_t) below(world.writes + 1) : 0;
+	site->target = last_target = is_enabled(STEP_TARGET) && percent(40) ? draw_target() : latest;
 	if (step == STEP_RESTORE)
 		task_start(&site->seed, run_seed);
 	else if (step != STEP_RESTORE_BY_HAND)
 		site_found(site, percent(60) ? 1 : SITE_MEMBERS, &from);
 	else if ((from = restore_now(source, site->target, PURPOSE_MANUAL)).status == RUSD_OK)
-		install(site, &from, world.now_ns);
+		install(site, &from, world.now_ns, percent(70) ? 1 : SITE_MEMBERS);
 	if (percent(90))
 		each_member(site, member_start);
+}
+
+static Restored
+save_snapshot(const Site *site, const Member *member)
+{
+	const LogEntry *entry = &site->cluster.log[member->volume.last_index];
+	Replaced source = {.history_id = site->cluster.history.id,
+					   .up_to = {term_untagged(entry->term), member->volume.last_index}};
+
+	return (Restored){.state = entry->state,
+					  .revision = entry->revision,
+					  .history_id = source.history_id,
+					  .lineage = {.count = 1, .entries = {source}}};
+}
+
+/* The clients stop.  Then each machine in turn is restored from a file or the archive, and stopped. */
+static void
+move_site(Site *site, const Member *saving)
+{
+	uint32_t write_percent = world.write_percent, size = site->cluster.size;
+	bool uses_file = percent(50);
+	Restored from[SITE_MEMBERS];
+
+	world.write_percent = 0;
+	world_run(below(12));
+	for (uint32_t i = 0; i < size; i++)
+	{
+		from[i] = !uses_file ? restore_now(site->token, latest, PURPOSE_MANUAL)
+				  : i == 0   ? save_snapshot(site, saving)
+							 : from[0];
+		if (size == 1 && percent(50))
+		{
+			member_crash(site->members);
+			member_start(site->members);
+			world_run(3);
+		}
+		member_stop(site->leader != NULL ? site->leader : &site->members[i]);
+		world_run(3);
+	}
+	each_member(site, member_stop);
+	world_run(9);
+	world.write_percent = write_percent;
+	for (uint32_t i = 0; i < size; i++)
+		if (from[i].status != RUSD_OK || from[i].history_id != from[0].history_id ||
+			from[i].revision != from[0].revision)
+			return;
+	site_destroy(site);
+	site->token = percent(70) ? site->token : tokens[site->token == tokens[0]];
+	site->target = latest;
+	if (uses_file)
+		site_found(site, size, &from[0]);
+	else
+		install(site, &from[0], world.now_ns, size);
+	for (uint32_t i = 0; i < size; i++)
+		site->members[i].volume.lineage = from[i].lineage;
+	each_member(site, member_start);
+}
+
+static void
+restart_with(Member *member, Mistake mistake)
+{
+	if (member->mistake != MISTAKE_NONE)
+		world.histories[member->site->cluster.history.id].escaped_ns = world.now_ns;
+	member_crash(member);
+	member->mistake = mistake;
+	member_start(member);
+}
+
+/* A single node with another token or path is no mistake, but a change. */
+static void
+make_mistake(Site *site, Member *member)
+{
+	restart_with(member, member->mistake != MISTAKE_NONE ? MISTAKE_NONE
+						 : site->cluster.size == 1       ? MISTAKE_NO_ARCHIVE
+												   : (Mistake) (1 + below(MISTAKE_COUNT - 1)));
+	if (member->mistake != MISTAKE_NO_ARCHIVE || percent(30))
+		return;
+	world_run(below(30));
+	if (member->mistake == MISTAKE_NO_ARCHIVE)
+		restart_with(member, MISTAKE_NONE);
+}
+
+static void
+delete_staged(Objects *staging)
+{
+	for (uint32_t i = staging->count, chance = percent(50) ? 100 : 40; i > 0; i--)
+		if (percent(chance))
+			objects_remove(staging, &staging->items[i - 1]);
 }
 
 static void
 step_on_member(Step step, Site *site, Member *member)
 {
-	const LogEntry *entry = &site->cluster.log[member->volume.last_index];
 	Site *other = step == STEP_FORCE ? site : &world.sites[below(SITES)];
 
 	if (percent(30))
-		snapshot_file = (Restored){
-			.state = entry->state,
-			.revision = entry->revision,
-			.history_id = site->cluster.history.id,
-			.lineage = {
-				.count = 1,
-				.entries = {{.history_id = site->cluster.history.id,
-							 .up_to = {term_untagged(entry->term), member->volume.last_index}}}}};
+		snapshot_file = save_snapshot(site, member);
 	if (step == STEP_CRASH)
 		member_crash(member);
 	else if (step == STEP_STOP)
 		member_stop(member);
 	else if (step == STEP_STOP_ALL || step == STEP_RESTART_ALL || step == STEP_TOKEN)
 		each_member(site, step == STEP_STOP_ALL ? member_stop : member_crash);
+	else if (step == STEP_MOVE)
+		move_site(site, member);
+	else if (step == STEP_MISTAKE)
+		make_mistake(site, member);
+	else if (step == STEP_DELETE_STAGED)
+		delete_staged(&member->volume.staging);
 	else if (step == STEP_REVERT_VOLUMES)
 		revert_volumes(site);
 	else if (step == STEP_FORCE || step == STEP_CLONE)
@@ -282,6 +393,15 @@ take_step(Step step)
 	}
 	else if (STEP_BOOTSTRAP <= step && step <= STEP_RESTORE_FILE)
 		replace_site(step, site);
+	else if (step == STEP_SETTINGS)
+	{
+		world.settings.interval_ns = percent(70) ? (30 + below(90)) * NS_PER_S : 0;
+		world.settings.keep = (uint32_t) below(5);
+		each_member(site, member_crash);
+		each_member(site, member_start);
+	}
+	else if (step == STEP_FILL_BUCKET)
+		world.bucket_bytes = objects_weight(&world.bucket) + below(48 * MIB);
 	else if (step == STEP_CHOOSE && some.directory[0] != '\0')
 		(void) choose(some.directory);
 	else if (step == STEP_LOSE && world.bucket.count > 0)
@@ -314,6 +434,57 @@ is_protected(const Site *site)
 	return site->leader != NULL;
 }
 
+static void
+end_mistakes(Site *site)
+{
+	bool differs = false, is_reported = false, has_archives = true;
+
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+	{
+		differs |= site->members[i].mistake != site->members[0].mistake;
+		has_archives &= site->members[i].mistake != MISTAKE_NO_ARCHIVE;
+	}
+	each_member(site, member_start);
+	for (uint32_t waited_s = 0; differs && has_archives && !is_reported; waited_s += 5)
+	{
+		world_run(5);
+		is_reported = site->leader == NULL && waited_s > 100;
+		for (uint32_t i = 0; i < site->cluster.size; i++)
+			is_reported |= site->members[i].status.is_failing || site->members[i].status.is_stopped;
+		if (waited_s > SETTLE_S / 5 && !is_reported)
+			violation("differences are reported", "site %td is silent", site - world.sites);
+		is_reported |= world.has_failed;
+	}
+	for (uint32_t i = 0; i < site->cluster.size; i++)
+		if (site->members[i].mistake != MISTAKE_NONE)
+			restart_with(&site->members[i], MISTAKE_NONE);
+}
+
+/* Retention alone must free a full bucket.  It is enlarged only if no backup is left to expire. */
+static void
+make_space(Site *site)
+{
+	const Archiver *archiver = &site->members[0].archiver;
+	uint32_t backups = 0;
+
+	if (world.bucket_bytes == UINT64_MAX)
+		return;
+	if (archiver->settings.keep != 1 || archiver->settings.interval_ns == 0)
+	{
+		world.settings.keep = 1;
+		world.settings.interval_ns = 120 * NS_PER_S;
+		each_member(site, member_crash);
+		return;
+	}
+	for (const Object *file = world.bucket.items; file < world.bucket.items + world.bucket.count;
+		 file++)
+		backups += file->weight != 0 && file->first_index == 0 &&
+				   strcmp(file->directory, archiver->view.history.name) == 0;
+	if (backups <= 1 + (archiver->view.chain.unproven.last_index != 0) &&
+		(archiver->view.is_located || archiver->hold == ARCHIVE_HOLD_SUPERSEDED))
+		world.bucket_bytes = UINT64_MAX;
+}
+
 /* The only running site is protected by itself, or after the one choice that its messages name. */
 static void
 end_with_survivor(Site *site)
@@ -324,6 +495,8 @@ end_with_survivor(Site *site)
 	bool has_chosen = false, has_written = false;
 	Restored restored;
 
+	end_mistakes(site);
+	troubled_ns = world.now_ns;
 	/* A superseded member gives its advice only once. */
 	if (site->leader != NULL)
 		site->advice[0] = '\0';
@@ -337,12 +510,13 @@ end_with_survivor(Site *site)
 		if (is_protected(site))
 			continue;
 		troubled_ns = world.now_ns;
+		make_space(site);
 		if (site->advice[0] != '\0' && !has_chosen)
 			has_chosen = choose(site->advice);
 		if (world.now_ns > end_ns)
 			violation("every wait ends", "site %td stays unprotected", site - world.sites);
 	}
-	restored = restore_now(site->token, 0, PURPOSE_UNATTENDED);
+	restored = restore_now(site->token, latest, PURPOSE_UNATTENDED);
 	if (restored.status != RUSD_OK ||
 		memcmp(&restored.state, &site->cluster.log[site->cluster.last_index].state,
 			   sizeof(Writes)) != 0)
@@ -354,7 +528,7 @@ end_with_survivor(Site *site)
 static void
 end_without_data(const char *token)
 {
-	Restored restored = restore_now(token, 0, PURPOSE_UNATTENDED);
+	Restored restored = restore_now(token, latest, PURPOSE_UNATTENDED);
 	const char *advice = strstr(restored.message, "rusdctl snapshot choose");
 	const char *name = advice != NULL ? strstr(advice, " 000000") : NULL;
 	char directory[CATALOG_NAME_BYTES];
@@ -366,11 +540,13 @@ end_without_data(const char *token)
 	{
 		(void) snprintf(directory, sizeof(directory), "%.42s", name + 1);
 		(void) choose(directory);
-		restored = restore_now(token, 0, PURPOSE_UNATTENDED);
+		restored = restore_now(token, latest, PURPOSE_UNATTENDED);
 	}
 	if (restored.status != RUSD_OK &&
 		(advice = strstr(restored.message, "--restore-to-revision ")) != NULL)
-		restored = restore_now(token, strtoll(strchr(advice, ' '), NULL, 10), PURPOSE_UNATTENDED);
+		restored =
+			restore_now(token, (RestoreTarget){.revision = strtoll(strchr(advice, ' '), NULL, 10)},
+						PURPOSE_UNATTENDED);
 	if (restored.status != RUSD_OK)
 		violation("every wait ends", "%s", restored.message);
 }
@@ -382,6 +558,7 @@ operator_play(void)
 	Site *survivor = &world.sites[below(2)];
 
 	snapshot_file = (Restored){.revision = 1};
+	last_target = latest;
 	bucket_copy.count = 0;
 	copied_cluster.history.id = 0;
 	enabled_steps = 1u << STEP_START | 1u << STEP_RECOVER;
@@ -400,6 +577,8 @@ operator_play(void)
 			step = (Step) below(STEP_COUNT);
 		while (!is_enabled(step));
 		take_step(step);
+		for (uint32_t i = 0; i < 2; i++)
+			(void) restore_now(world.sites[i].token, draw_target(), PURPOSE_MANUAL);
 	}
 	world_run(below(30));
 	trace("---- the end, with s%td", survivor - world.sites);

@@ -62,8 +62,12 @@ site_write(Site *site)
 	entry->write = (uint8_t) world.writes++;
 	entry->state.words[entry->write / 64] |= UINT64_C(1) << entry->write % 64;
 	entry->revision++;
-	entry->weight += percent(world.heavy_percent) ? below(16 * MIB) : 0;
+	/* Without points, no part ends here, and the model has no other limit for its size. */
+	if (site->leader->mistake != MISTAKE_NO_ARCHIVE)
+		entry->weight += percent(world.heavy_percent) ? below(16 * MIB) : 0;
 	world.histories[site->cluster.history.id].latest = entry->state;
+	world.written[entry->write] =
+		(Write){site->cluster.history.id, entry->revision, entry->wall_ms, entry->state};
 	/* A position cannot tell the two branches of a history apart. */
 	if (world.histories[site->cluster.history.id].is_rolled_back)
 		world.given_up.words[entry->write / 64] |= UINT64_C(1) << entry->write % 64;
@@ -83,12 +87,40 @@ may_campaign(const Member *member)
 		   (hold == ARCHIVE_HOLD_CHECKING && world.now_ns >= member->started_ns + ARCHIVE_HOLD_NS);
 }
 
+/* As consensus/announce.c.  A point may come a second after its write. */
+static void
+append_point(Site *site)
+{
+	Cluster *cluster = &site->cluster;
+	const LogEntry *last = &cluster->log[cluster->last_index], *entry;
+	bool is_asked = site->requests != site->leader->archiver.requests;
+	uint64_t unmarked = is_asked;
+	bool ends_part;
+
+	for (entry = last; entry > cluster->log && !entry->ends_part; entry--)
+		unmarked += entry->weight;
+	ends_part = unmarked >= 16 * MIB ||
+				(unmarked > 0 && world.now_ns >= site->part_ns + world.settings.timeout_ns);
+	if (!ends_part && (last->kind == ENTRY_POINT ||
+					   (last->kind == ENTRY_PUT && last[-1].kind == ENTRY_POINT && percent(30) &&
+						last->wall_ms == clock_os.wall_ns(&clock_os) / MS)))
+		return;
+	for (entry = last; entry > cluster->log && entry->kind != ENTRY_POINT; entry--)
+		world.has_untimed_write |= entry->kind == ENTRY_PUT && entry->term != cluster->term;
+	if (last->ends_part)
+		world.histories[cluster->history.id].further_index = cluster->last_index + 1;
+	append(site, ENTRY_POINT)->ends_part = ends_part;
+	if (!ends_part)
+		return;
+	site->part_ns = world.now_ns;
+	site->requests = site->leader->archiver.requests;
+}
+
 static void
 site_tick(Site *site)
 {
 	Cluster *cluster = &site->cluster;
 	Member *candidate = &site->members[below(cluster->size)];
-	uint64_t unmarked = 0;
 	uint32_t voters = 0;
 
 	for (uint32_t i = 0; i < cluster->size; i++)
@@ -111,16 +143,8 @@ site_tick(Site *site)
 			(void) append(site, ENTRY_EMPTY);
 	if (world.writes < WRITES_MAX - 8 && percent(world.write_percent))
 		site_write(site);
-	for (uint64_t i = cluster->last_index; i > 0 && cluster->log[i].kind != ENTRY_POINT; i--)
-		unmarked += cluster->log[i].weight;
-	unmarked += site->requests != site->leader->archiver.requests;
-	if (unmarked >= 16 * MIB ||
-		(unmarked > 0 && world.now_ns >= site->part_ns + world.settings.timeout_ns))
-	{
-		(void) append(site, ENTRY_POINT);
-		site->part_ns = world.now_ns;
-		site->requests = site->leader->archiver.requests;
-	}
+	if (site->leader->mistake != MISTAKE_NO_ARCHIVE)
+		append_point(site);
 }
 
 /* ---- facts ---- */
@@ -140,6 +164,7 @@ position_of(const Member *member)
 								term_untagged(has_leader ? site->cluster.term : entry->term),
 							.has_leader = has_leader,
 							.is_leader = site->leader == member,
+							.marks_leader = site->cluster.size > 1,
 							.is_ready = has_leader && index == site->cluster.last_index};
 }
 
@@ -217,8 +242,7 @@ make_part(Member *member)
 	for (uint64_t index = first; index <= volume->last_index; index++)
 	{
 		weight += cluster->log[index].weight;
-		if (cluster->log[index].kind != ENTRY_POINT &&
-			(member->stop_ns == 0 || index < volume->last_index))
+		if (!cluster->log[index].ends_part && (member->stop_ns == 0 || index < volume->last_index))
 			continue;
 		last = index;
 		if (weight >= 8 * MIB || (!coalesces && !member->is_overdue))
@@ -269,6 +293,8 @@ collect_jobs(Member *member)
 		if (!lanes_await_result(&member->archiver, lane) || task->is_alive)
 			continue;
 		lanes_finish(&member->archiver, lane, task->result, &task->view);
+		if (task->result == SEND_FAILED || task->result == SEND_FOREIGN)
+			scan_queue(member);
 		for (uint32_t i = 0; i < task->job.file_count && task->result == SEND_DONE; i++)
 		{
 			member->volume.has_sent_part |= task->job.kind == SEND_PARTS;
@@ -306,6 +332,13 @@ member_step(Member *member)
 	Archiver *archiver = &member->archiver;
 	ArchiveHold hold = archiver->hold;
 
+	if (member->mistake == MISTAKE_NO_ARCHIVE)
+	{
+		member->wake_ns = UINT64_MAX;
+		if (member->stop_ns != 0)
+			member_crash(member);
+		return;
+	}
 	read_facts(member);
 	collect_jobs(member);
 	if (member->stop_ns != 0 && (world.now_ns >= member->stop_ns || !lanes_can_drain(archiver)))
@@ -347,12 +380,20 @@ member_start(Member *member)
 						   .schedule = schedule_begin(member->volume.backup_ns, world.now_ns)};
 	archiver->settings.staging = objects_storage(&member->volume.staging);
 	archiver->settings.cluster_id = site->cluster.id;
-	archiver->settings.token = site->token;
+	archiver->settings.token =
+		member->mistake == MISTAKE_TOKEN ? tokens[site->token == tokens[0]] : site->token;
+	if (member->mistake == MISTAKE_PATH)
+		archiver->settings.storage = objects_storage(&world.elsewhere);
+	if (member->mistake == MISTAKE_NO_ARCHIVE)
+		archiver->hold = ARCHIVE_HOLD_NONE;
+	if (member->mistake == MISTAKE_NO_ARCHIVE || member->mistake == MISTAKE_PATH)
+		member->located_ns = 0;
+	world.may_need_choice |= site->cluster.history.id != world.history_count;
 	archiver->settings.read_position = read_position;
 	member->is_up = true;
 	member->started_ns = member->wake_ns = world.now_ns;
 	member->idle_ns = world.histories[site->cluster.history.id].active_ns;
-	member->archived_at_start = archived_writes(site->cluster.history.id, site->token);
+	member->archived_at_start = archived_writes(site->cluster.history.id, archiver->settings.token);
 	member->status = (ArchiveStatus){.restores = false};
 	/* A Raft snapshot leaves a gap in its parts. */
 	if (site->leader != NULL && member->volume.last_index < site->cluster.last_index && percent(30))
@@ -375,7 +416,7 @@ member_stop(Member *member)
 	member->wake_ns = world.now_ns;
 	if (member->site->leader == member)
 		member->site->leader = NULL;
-	while (make_part(member))
+	while (member->mistake != MISTAKE_NO_ARCHIVE && make_part(member))
 		continue;
 	lanes_begin_drain(&member->archiver);
 }
@@ -397,21 +438,27 @@ void
 site_destroy(Site *site)
 {
 	for (uint32_t i = 0; i < SITE_MEMBERS; i++)
+	{
 		member_crash(&site->members[i]);
+		site->members[i].mistake = MISTAKE_NONE;
+	}
 	task_kill(&site->seed);
 	site->cluster = (Cluster){.id = 0};
 	site->advice[0] = '\0';
 }
 
 static void
-begin_history(Site *site, uint64_t parent)
+begin_history(Site *site, uint64_t parent, uint64_t parent_index)
 {
-	Writes state = site->cluster.log[site->cluster.last_index].state;
+	const LogEntry *last = &site->cluster.log[site->cluster.last_index];
 
 	Check(++world.history_count < HISTORIES_MAX);
 	site->cluster.history.id = world.history_count;
-	world.histories[world.history_count] =
-		(History){.parent = parent, .origin = state, .latest = state};
+	world.histories[world.history_count] = (History){.parent = parent,
+													 .origin = last->state,
+													 .latest = last->state,
+													 .origin_revision = last->revision};
+	oracle_note_history(parent_index);
 	trace("s%td begins history %" PRIx64 " from %" PRIx64 " with the token %s", site - world.sites,
 		  world.history_count, parent, site->token);
 }
@@ -419,11 +466,19 @@ begin_history(Site *site, uint64_t parent)
 void
 site_found(Site *site, uint32_t size, const Restored *from)
 {
+	uint64_t index = UINT64_MAX;
+
+	for (uint32_t i = 0; i < from->lineage.count; i++)
+		if (from->lineage.entries[i].history_id == from->history_id)
+			index = Min(index, from->lineage.entries[i].up_to.index);
 	site->cluster = (Cluster){.id = world.history_count + 1,
 							  .size = size,
 							  .log = seed_allocate(ENTRIES_MAX * sizeof(LogEntry))};
 	site->cluster.log[0] = (LogEntry){.revision = from->revision, .state = from->state};
-	begin_history(site, from->history_id);
+	begin_history(site, from->history_id, index);
+	for (uint32_t i = 0; i < from->lineage.count; i++)
+		world.histories[world.history_count].named |= UINT64_C(1)
+													  << from->lineage.entries[i].history_id;
 	for (uint32_t i = 0; i < size; i++)
 		site->members[i].volume = (Volume){.staging = objects_copy(&(Objects){.count = 0})};
 	/* After an automatic restore, the others join with nothing. */
@@ -448,7 +503,7 @@ site_force(Site *site, const Member *survivor)
 	site->cluster = cluster;
 	for (; volume.tail > 0; volume.tail--)
 		(void) append(site, ENTRY_EMPTY);
-	begin_history(site, cluster.history.id);
+	begin_history(site, cluster.history.id, cluster.last_index);
 	volume.lineage =
 		lineage_forced(volume.lineage, site->cluster.history.id,
 					   (LogPosition){term_untagged(cluster.term), site->cluster.last_index});

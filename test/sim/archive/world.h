@@ -59,6 +59,7 @@ typedef struct LogEntry
 	uint64_t term;
 	uint32_t kind;
 	uint8_t write;   /* of a put */
+	bool ends_part;  /* of a point */
 	uint64_t weight; /* the size that it stands for */
 	uint64_t wall_ms;
 	int64_t revision;
@@ -71,6 +72,8 @@ typedef struct Object
 	char name[CATALOG_NAME_BYTES];
 	Bytes content;
 	uint64_t weight;
+	uint64_t first_index; /* of a part */
+	uint64_t last_index;
 	uint64_t stored_ns;
 	Writes state; /* after its last entry */
 } Object;
@@ -125,10 +128,20 @@ typedef struct Volume
 	Lineage lineage;
 } Volume;
 
+typedef enum Mistake
+{
+	MISTAKE_NONE,
+	MISTAKE_TOKEN,
+	MISTAKE_PATH,
+	MISTAKE_NO_ARCHIVE,
+	MISTAKE_COUNT
+} Mistake;
+
 struct Member
 {
 	Site *site;
 	Volume volume;
+	Mistake mistake; /* in its flags */
 	bool is_up;
 	bool is_overdue; /* see parts_coalesce() */
 	uint64_t started_ns, stop_ns, wake_ns;
@@ -159,7 +172,7 @@ struct Site
 	uint64_t led_ns, part_ns;
 	uint32_t requests;
 	Task seed; /* an automatic restore */
-	int64_t target;
+	RestoreTarget target;
 	char advice[CATALOG_NAME_BYTES]; /* the directory that a message has said to choose */
 };
 
@@ -168,6 +181,16 @@ typedef struct History
 {
 	uint64_t parent;
 	Writes origin, latest;
+	int64_t origin_revision;
+	uint64_t further_index; /* of the last entry that an archiver has asked for */
+	/* For each token: its directory's first upload, and its last file, heartbeat or choice. */
+	uint64_t began_ns[2], stored_ns[2];
+	uint64_t marked_ns;  /* each member may create its directory again */
+	uint64_t named;      /* a bit for each history that its restore has passed over */
+	uint64_t escaped_ns; /* when a member with wrong flags could last have released it */
+	bool follows_files;  /* its parent had some when it began to upload */
+	bool is_recorded;    /* after an automatic restore, only the seed can store the record */
+	bool has_branches;   /* its volumes were rolled back at some time */
 	bool lost_choice;
 	bool is_rolled_back;  /* and not chosen since */
 	uint64_t restored_ns; /* from its parent's directory, or 0 */
@@ -180,6 +203,14 @@ typedef struct History
 	bool needs_check;
 } History;
 
+typedef struct Write
+{
+	uint64_t history_id;
+	int64_t revision;
+	uint64_t wall_ms;
+	Writes state; /* after it */
+} Write;
+
 typedef struct Restored
 {
 	Status status;
@@ -187,7 +218,7 @@ typedef struct Restored
 	int64_t revision;
 	uint64_t history_id;
 	Lineage lineage;
-	bool has_warned;
+	int64_t highest_revision;
 	char message[ARCHIVE_MESSAGE_BYTES];
 } Restored;
 
@@ -201,7 +232,14 @@ typedef struct World
 	uint64_t volume_bytes;
 	uint32_t write_percent, heavy_percent, writes;
 
+	Write written[WRITES_MAX];
+	bool has_untimed_write; /* its leader has logged no point after it, or was rolled back */
+	bool may_need_choice;   /* clusters have overlapped, or archived writes were left behind */
+
 	Objects bucket;
+	Objects elsewhere;     /* the path that a member has by mistake */
+	uint64_t uploads;      /* of files, so far */
+	uint64_t bucket_bytes; /* its capacity */
 	Weather weather;
 	uint64_t weather_ns;
 	bool has_lost; /* objects, which members may not have noticed */
@@ -241,6 +279,7 @@ extern void task_resume(Task *task);
 extern void task_kill(Task *task);
 /* Returns false if the task has been killed.  Outside a task, no time passes. */
 extern bool task_sleep(uint64_t ns);
+extern uint64_t objects_weight(const Objects *objects);
 extern Storage objects_storage(Objects *objects);
 extern Objects objects_copy(const Objects *objects);
 extern Object *objects_find(const Objects *objects, const char *directory, const char *name);
@@ -251,7 +290,7 @@ extern void objects_remove(Objects *objects, Object *object);
 extern Object file_part(const Cluster *cluster, uint64_t first, uint64_t last);
 extern Object file_backup(const Cluster *cluster, uint64_t index);
 /* If `promise` is set, the replay must pass through that state. */
-extern Restored files_restore(Catalog *catalog, int64_t target, ArchivePurpose purpose,
+extern Restored files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
 							  const History *promise);
 
 /* site.c */
@@ -265,6 +304,11 @@ extern void member_crash(Member *member);
 extern void world_run(uint64_t seconds);
 
 /* checks.c */
+extern bool has_token(const char *directory, const char *token);
+extern uint64_t directory_history(const char *directory);
+/* 0 and NULL stand for any history and token. */
+extern bool has_files(uint64_t history_id, const char *token);
+extern bool has_backup(uint64_t history_id, const char *token);
 /* The writes in the directories of a history, or else of a token. */
 extern Writes archived_writes(uint64_t history_id, const char *token);
 /* The same, in directories with this token and history that have a backup. */
@@ -274,6 +318,16 @@ extern void check_member(Member *member, ArchiveHold previous);
 extern void check_election(const Site *site);
 extern void check_no_owner(const Site *site, uint64_t watched_ns);
 extern void check_bucket(void);
+
+/* oracle.c */
+extern void oracle_note_upload(const Object *object);
+/* The newest history has just begun, with the state after this entry of its parent. */
+extern void oracle_note_history(uint64_t index);
+/* The writes that a restore of this history must have, unless they were given up. */
+extern Writes oracle_owed_writes(const char *token, uint64_t id);
+extern void oracle_check_target(const char *token, RestoreTarget target, const Restored *restored);
+extern void oracle_check_refusal(const char *token, const Restored *restored);
+extern void oracle_check_bump(const char *token, const Restored *restored);
 
 /* operator.c */
 extern void operator_play(void);

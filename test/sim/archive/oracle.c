@@ -1,0 +1,275 @@
+/*
+ * oracle.c
+ *	  Judges restores by the operator's own record of writes and uploads, without the catalogue.
+ *
+ * test/sim/archive/oracle.c
+ */
+#include "rusd.h"
+
+#include "world.h"
+
+/* The documented limits of a target time, of a drill's effect, and of an idle history's tail. */
+#define LAST_SECOND_MS 1000
+#define DRILL_MARGIN_NS (2 * NS_PER_S)
+#define IDLE_PARTS_MAX 32
+
+static bool
+writes_equal(Writes a, Writes b)
+{
+	return memcmp(&a, &b, sizeof(a)) == 0;
+}
+
+static bool
+has_write(Writes state, uint32_t number)
+{
+	return (state.words[number / 64] >> number % 64 & 1) != 0;
+}
+
+void
+oracle_note_upload(const Object *object)
+{
+	uint64_t id = directory_history(object->directory);
+	bool is_other = has_token(object->directory, tokens[1]);
+
+	if (*object->directory != '\0' && world.histories[id].began_ns[is_other] == 0)
+	{
+		world.histories[id].began_ns[is_other] = object->stored_ns;
+		world.histories[id].follows_files =
+			world.histories[id].parent != 0 && has_files(world.histories[id].parent, NULL);
+	}
+	world.uploads += *object->directory != '\0';
+	if (strcmp(object->name, LINEAGE_NAME) == 0)
+		world.histories[id].marked_ns = object->stored_ns;
+	if (object->weight != 0)
+		world.histories[id].stored_ns[is_other] = object->stored_ns;
+	/* A choice is known to follow what began earlier in its second. */
+	if (strcmp(object->name, ARCHIVE_CHOSEN) == 0)
+		world.histories[id].stored_ns[is_other] = object->stored_ns + 1;
+	if (strncmp(object->name, "alive", 5) == 0)
+	{
+		const CatalogHistory *own = &world.task->view.history;
+
+		world.histories[own->id].stored_ns[has_token(own->name, tokens[1])] = object->stored_ns;
+	}
+}
+
+/* ---- targets ---- */
+
+/* A choice names a history for as long as its new directory is empty. */
+static bool
+is_just_chosen(uint64_t id, const char *token)
+{
+	const Object *chosen = NULL;
+
+	for (const Object *object = world.bucket.items;
+		 object < world.bucket.items + world.bucket.count; object++)
+		if (strcmp(object->name, ARCHIVE_CHOSEN) == 0 && has_token(object->directory, token) &&
+			(chosen == NULL || strcmp(object->directory, chosen->directory) > 0))
+			chosen = object;
+	for (uint32_t i = 0; i < world.bucket.count && chosen != NULL; i++)
+		if (world.bucket.items[i].weight != 0 &&
+			strcmp(world.bucket.items[i].directory, chosen->directory) == 0)
+			return false;
+	return chosen != NULL && directory_history(chosen->directory) == id;
+}
+
+static void
+check_revision(const char *token, int64_t revision, const Restored *restored)
+{
+	const History *history = &world.histories[restored->history_id];
+	bool is_known =
+		history->origin_revision == revision && writes_equal(history->origin, restored->state);
+
+	for (uint32_t i = 0; i < world.writes; i++)
+	{
+		const Write *write = &world.written[i];
+
+		if (write->revision != revision)
+			continue;
+		if (writes_equal(write->state, restored->state))
+			is_known = true;
+		else if (!world.has_lost && !is_just_chosen(restored->history_id, token) &&
+				 !(write->history_id == restored->history_id && history->has_branches) &&
+				 has_write(archived_writes(write->history_id, token), i))
+			violation("a revision names one state",
+					  "%" PRId64 " is taken from history %" PRIx64 ", and not from %" PRIx64,
+					  revision, restored->history_id, write->history_id);
+	}
+	if (!is_known)
+		violation("a revision names one state", "no cluster had this state at %" PRId64, revision);
+}
+
+static void
+check_time(uint64_t wall_ms, const Restored *restored)
+{
+	const History *history = &world.histories[restored->history_id];
+
+	for (uint32_t i = 0; i < world.writes; i++)
+	{
+		const Write *write = &world.written[i];
+		bool is_own = write->history_id == restored->history_id && !history->has_branches;
+
+		if (has_write(restored->state, i) ? write->wall_ms > wall_ms
+										  : is_own && write->wall_ms + LAST_SECOND_MS < wall_ms)
+			violation("a time names its state", "write %u is %" PRId64 " ms from the target", i,
+					  (int64_t) (write->wall_ms - wall_ms));
+	}
+}
+
+void
+oracle_check_target(const char *token, RestoreTarget target, const Restored *restored)
+{
+	if (restored->status == RUSD_OK && target.revision != 0)
+		check_revision(token, target.revision, restored);
+	else if (restored->status == RUSD_OK && target.wall_ms != 0)
+		check_time(target.wall_ms, restored);
+	else if (restored->status != RUSD_OK && strstr(restored->message, "is ambiguous") != NULL &&
+			 !(target.revision != 0 ? world.may_need_choice || world.has_lost
+									: world.has_untimed_write))
+		violation("no needless choice", "%s", restored->message);
+}
+
+/* ---- the latest state ---- */
+
+Writes
+oracle_owed_writes(const char *token, uint64_t id)
+{
+	const History *own = &world.histories[id];
+	bool is_other = token == tokens[1];
+	Writes owed = archived_writes(0, token);
+	uint64_t stored_ns = own->stored_ns[is_other];
+
+	if (!has_files(id, token))
+		return owed;
+	if (!own->has_branches && has_backup(id, tokens[!is_other]))
+		owed = writes_with(owed, archived_writes(id, NULL));
+	stored_ns = Max(stored_ns, own->stored_ns[!is_other]);
+	/* A child is a mere clone if its parent has outlived its beginning. */
+	for (uint64_t child = id + 1; child <= world.history_count; child++)
+		if (world.histories[child].parent == id &&
+			world.histories[child].began_ns[!is_other] >= stored_ns)
+			owed = writes_with(owed, archived_writes(child, NULL));
+	return owed;
+}
+
+static void
+check_drill(const char *token, const Restored *restored)
+{
+	const char *name = strstr(restored->message, "or with 000000");
+	bool is_other = token == tokens[1];
+	uint64_t id;
+
+	if (name == NULL)
+		return;
+	id = directory_history(name + strlen("or with "));
+	if (has_files(id, tokens[!is_other]))
+		return;
+	for (uint64_t other = 1; other <= world.history_count; other++)
+	{
+		const History *drill = &world.histories[other];
+
+		/* The child of a drill is a drill too. */
+		if (drill->began_ns[!is_other] != 0 &&
+			Max(drill->began_ns[!is_other], drill->marked_ns) + DRILL_MARGIN_NS >=
+				world.histories[id].stored_ns[is_other] / NS_PER_S * NS_PER_S &&
+			(!drill->follows_files || (drill->named >> id & 1) != 0 ||
+			 drill->began_ns[is_other] != 0 ||
+			 world.histories[drill->parent].began_ns[is_other] != 0))
+			return;
+	}
+	violation("a drill blocks nothing", "%s", restored->message);
+}
+
+/* Members that create their directories at the same time can leave parts in one without a backup. */
+static bool
+has_stranded_parts(void)
+{
+	for (const Object *part = world.bucket.items; part < world.bucket.items + world.bucket.count;
+		 part++)
+	{
+		bool is_stranded = part->first_index != 0;
+
+		for (const Object *file = world.bucket.items;
+			 file < world.bucket.items + world.bucket.count && is_stranded; file++)
+			is_stranded = file->weight == 0 || file->first_index != 0 ||
+						  strcmp(file->directory, part->directory) != 0;
+		if (is_stranded)
+			return true;
+	}
+	return false;
+}
+
+void
+oracle_check_refusal(const char *token, const Restored *restored)
+{
+	check_drill(token, restored);
+	if (!world.may_need_choice && !has_stranded_parts() &&
+		world.histories[world.history_count].is_recorded &&
+		has_backup(world.history_count, token) &&
+		(strstr(restored->message, "several histories") != NULL ||
+		 (strstr(restored->message, "another --initial-cluster-token") != NULL &&
+		  !has_files(world.history_count, tokens[token == tokens[0]]))))
+		violation("no needless choice", "%s", restored->message);
+}
+
+/* Only parts show that the entries after a position are no writes. */
+static bool
+has_unknown_tail(uint64_t id, uint64_t index)
+{
+	uint32_t later = 0;
+
+	for (const Object *file = world.bucket.items; file < world.bucket.items + world.bucket.count;
+		 file++)
+	{
+		if (file->weight == 0 || directory_history(file->directory) != id ||
+			file->last_index <= index)
+			continue;
+		later++;
+		for (uint64_t wanted = index; wanted <= file->last_index; wanted++)
+		{
+			bool is_found = false;
+
+			for (const Object *part = world.bucket.items;
+				 part < world.bucket.items + world.bucket.count && !is_found; part++)
+				is_found = part->first_index != 0 && part->first_index <= wanted &&
+						   wanted <= part->last_index &&
+						   strcmp(part->directory, file->directory) == 0;
+			if (!is_found)
+				return true;
+		}
+	}
+	return later >= IDLE_PARTS_MAX;
+}
+
+void
+oracle_note_history(uint64_t index)
+{
+	const History *history = &world.histories[world.history_count];
+	uint64_t parent = history->parent;
+
+	for (const Site *site = world.sites; site < world.sites + SITES; site++)
+		for (uint32_t i = 0; i < SITE_MEMBERS; i++)
+			world.may_need_choice |= site->members[i].is_up;
+	if (world.history_count > 1)
+		world.may_need_choice |= parent != world.history_count - 1 || !has_backup(parent, NULL) ||
+								 !world.histories[parent].is_recorded ||
+								 !writes_cover(history->origin, archived_writes(0, NULL)) ||
+								 world.histories[parent].further_index > index ||
+								 has_unknown_tail(parent, index);
+}
+
+/* ---- revisions ---- */
+
+void
+oracle_check_bump(const char *token, const Restored *restored)
+{
+	for (uint32_t i = 0; i < world.writes && !world.has_lost; i++)
+	{
+		const Write *write = &world.written[i];
+
+		if (write->revision > restored->revision &&
+			(write->history_id == restored->history_id || has_files(write->history_id, token)))
+			violation("no revision is issued again", "history %" PRIx64 " has reached %" PRId64,
+					  write->history_id, write->revision);
+	}
+}

@@ -89,15 +89,18 @@ has_outrun(Catalog *catalog, CatalogHistory *earlier, CatalogHistory *later)
 
 /* Has this choice moved the directory to another token? */
 static bool
-has_moved(const Catalog *catalog, const CatalogHistory *chosen, const CatalogHistory *other)
+has_moved(Catalog *catalog, const CatalogHistory *chosen, CatalogHistory *other)
 {
 	const Replaced *entry;
 
-	if (!chosen->is_chosen || other->id != chosen->id || other->token == chosen->token)
+	if (!chosen->is_chosen || other->id != chosen->id || other->token == chosen->token ||
+		!lineage_follows(catalog, chosen, other))
 		return false;
-	/* An entry has no token, and directories that were created together have the same number. */
-	for (const CatalogHistory *own = catalog->histories; own < chosen; own++)
-		if (is_same_cluster(own, chosen) && own->sequence == other->sequence)
+	/* Members add entries for their former tokens too, and two directories can share a number. */
+	for (CatalogHistory *own = catalog->histories; own < chosen; own++)
+		if (is_same_cluster(own, chosen) &&
+			(own->sequence == other->sequence || catalog_measure(catalog, own)->end.index >=
+													 catalog_measure(catalog, other)->end.index))
 			return false;
 	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, chosen, other, &at)) != NULL;)
 		if (lineage_next_donor(catalog, chosen, entry, NULL) == NULL)

@@ -51,7 +51,12 @@ record_is_write(const WalRecordHeader *record)
 	return record->kind >= 32 || (idle >> record->kind & 1) == 0;
 }
 
-/* archive.c.  Lists a directory for reading. */
+/* So many of the last files are tried to find the revision or term at which a history ends. */
+#define END_FILES_MAX 4
+
+/* reader.c */
+extern void archive_set_location(Archive *archive, const char *name);
+/* Lists a directory for reading. */
 extern Status archive_enter(Archive *archive, const char *name);
 /* Raises highest_revision to its end.  Returns its cluster, or 0 if that is unknown. */
 extern uint64_t archive_read_end(Archive *archive);

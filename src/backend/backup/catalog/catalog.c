@@ -23,19 +23,6 @@
 
 /* ---- histories ---- */
 
-bool
-catalog_parse_history(const char *name, CatalogHistory *history)
-{
-	int length = 0;
-
-	*history = (CatalogHistory){.id = 0};
-	if (sscanf(name, "%8" SCNu32 "-%16" SCNx64 "-%16" SCNx64 "%n", &history->sequence,
-			   &history->token, &history->id, &length) != 3)
-		return false;
-	(void) snprintf(history->name, sizeof(history->name), "%.*s", length, name);
-	return name[length] == '\0' || strcmp(name + length, "/") == 0;
-}
-
 static bool
 catalog_parse_record(const char *name, CatalogRecord *record)
 {

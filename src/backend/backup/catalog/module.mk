@@ -14,3 +14,5 @@ SERVER_OBJS += src/backend/backup/catalog/summary.o
 SERVER_OBJS += src/backend/backup/catalog/compare.o
 SERVER_OBJS += src/backend/backup/catalog/targetrevision.o
 SERVER_OBJS += src/backend/backup/catalog/tokens.o
+SERVER_OBJS += src/backend/backup/catalog/names.o
+SERVER_OBJS += src/backend/backup/catalog/reader.o

@@ -249,11 +249,15 @@ make_part(Member *member)
 			break;
 	}
 	member->is_overdue = last != 0 && coalesces && weight < 8 * MIB && member->stop_ns == 0;
-	if (last == 0 || member->is_overdue || !stage(member, file_part(cluster, first, last), 0))
+	member->archiver.facts.staging_fails = false;
+	if (last == 0 || member->is_overdue)
 		return false;
-	volume->next_index = last + 1;
+	if (stage(member, file_part(cluster, first, last), 0))
+		volume->next_index = last + 1;
+	else
+		member->archiver.facts.staging_fails = true;
 	scan_queue(member);
-	return true;
+	return !member->archiver.facts.staging_fails;
 }
 
 static void
@@ -321,8 +325,10 @@ run_lanes(Member *member)
 		}
 		else
 			task_kill(&member->tasks[action.lane]);
-		if (action.kind == ACTION_TIMEOUT)
-			lanes_finish(&member->archiver, action.lane, SEND_FAILED, NULL);
+		if (action.kind != ACTION_TIMEOUT)
+			continue;
+		lanes_finish(&member->archiver, action.lane, SEND_FAILED, NULL);
+		scan_queue(member);
 	}
 }
 

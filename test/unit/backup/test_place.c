@@ -449,6 +449,49 @@ a_backup_beyond_all_parts_is_not_trusted_at_startup(void **state)
 	assert_false(has_gap());
 }
 
+/* The archive ends with entry 10 of term 2.  This member is in term 9, and has staged 11 to 20. */
+static SendResult
+check_after_restart(uint64_t staged_term, bool has_skipped)
+{
+	char name[PART_NAME_BYTES], path[128];
+
+	part_name(name, 1, 10);
+	write_part(path_of(name), part_make_in_term(1, 1, 10, term_tagged(2, 1)));
+	part_name(name, 11, 20);
+	(void) snprintf(path, sizeof(path), "%s/%s", directory, name);
+	write_part(path, part_make_in_term(1, 11, 20, staged_term));
+	own_view = (ArchiveView){.pause_ns = 0};
+	own_position.applied.term = term_tagged(9, 1);
+	own_place.sent_index = 10;
+	own_place.has_skipped = has_skipped;
+	return destination_run(&own_place, &(Job){.kind = SEND_CHECK});
+}
+
+static void
+discarded_parts_do_not_hide_a_rollback(void **state)
+{
+	(void) state;
+	assert_int_equal(check_after_restart(term_tagged(3, 1), true), SEND_DONE);
+	assert_int_equal(check_after_restart(term_tagged(2, 5), true), SEND_FOREIGN);
+	/* Now the directory has a refusal. */
+	assert_int_equal(check_after_restart(term_tagged(3, 1), true), SEND_FOREIGN);
+	assert_int_equal(check_after_restart(term_tagged(3, 1), false), SEND_DONE);
+	assert_int_equal(check_after_restart(term_tagged(2, 1), true), SEND_DONE);
+}
+
+static void
+expiry_keeps_the_last_part(void **state)
+{
+	(void) state;
+	assert_int_equal(copy_part(1, 10, UINT64_MAX), SEND_DONE);
+	assert_int_equal(copy_part(11, 20, UINT64_MAX), SEND_DONE);
+	make_file(path_of(backup_at(22)), DAY);
+	make_file(path_of(backup_at(25)), 0);
+	assert_true(archived_expire(&own_place.storage, "", NS_PER_S, 1, 0));
+	assert_false(is_there(backup_at(22)) || is_there("0000000000000001-000000000000000a.part"));
+	assert_true(is_there("000000000000000b-0000000000000014.part"));
+}
+
 static void
 expire_in_check(uint32_t keep)
 {
@@ -518,6 +561,8 @@ main(void)
 		TEST(an_archive_ahead_of_the_leader_is_refused),
 		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
 		TEST(expiry_without_a_new_backup_keeps_one_that_restores),
+		TEST(discarded_parts_do_not_hide_a_rollback),
+		TEST(expiry_keeps_the_last_part),
 		TEST(listing_and_expiry_are_bounded),
 	};
 

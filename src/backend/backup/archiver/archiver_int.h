@@ -320,6 +320,7 @@ typedef struct Destination
 	bool is_held;           /* this member does not campaign yet [archive-15] */
 	bool defers;            /* it leaves uploads to another member */
 	bool is_wanted;         /* the backup closes a gap */
+	bool has_skipped;       /* entries up to sent_index may never have been copied */
 } Destination;
 
 /* Updates place->view, and logs failures. */

@@ -167,6 +167,27 @@ chain_has_forked(const Destination *place)
 	return chain_contradicts(place, place->view->chain.end);
 }
 
+/*
+ * Discarded parts cannot be compared with the archive's end, but the next staged entry can.  If a
+ * member of this cluster was refused before, it may have been this one, so only a match will do.
+ */
+static bool
+chain_has_lost_track(const Destination *place, const ArchivedFiles *listed)
+{
+	LogPoint end = place->view->chain.end, next = {.index = place->sent_index + 1};
+	const char *refused_id = strchr(listed->refusal, '-');
+	MemberPosition own;
+
+	if (place->view->chain.is_own || end.index == 0 || end.index > place->sent_index)
+		return false;
+	next.term = chain_staged_term(place, next.index);
+	place->settings->read_position(&own);
+	return entries_conflict(end, next) ||
+		   (place->has_skipped && end.term != next.term && end.term != own.applied.term &&
+			refused_id != NULL &&
+			strtoull(refused_id + 1, NULL, 16) == place->settings->cluster_id);
+}
+
 /* A leader has every committed entry, and no term is later than its own, unless it is deposed. */
 static bool
 chain_is_beyond_leader(const Chain *chain, const MemberPosition *own, uint64_t last_index)
@@ -356,6 +377,8 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 	/* After a refusal, only a comparison shows which side this member is on. */
 	if (result == SEND_DONE && place->settings->kind->has_histories && *listed->refusal != '\0' &&
 		!chain->is_own && chain->end.index < last_part)
+		result = owner_refuse(place, OTHER_HISTORY);
+	if (result == SEND_DONE && chain_has_lost_track(place, listed))
 		result = owner_refuse(place, OTHER_HISTORY);
 	if (result == SEND_DONE)
 		result = chain_compare_end(place, Max(last_part, base.last_index));

@@ -429,7 +429,8 @@ lanes_describe(const Archiver *archiver, Lane lane, ArchiveView *view)
 						 .sent_index = sent_index(&archiver->facts.queue),
 						 .is_held = archiver->hold != ARCHIVE_HOLD_NONE,
 						 .defers = lanes_defer(archiver),
-						 .is_wanted = archiver->schedule.is_wanted};
+						 .is_wanted = archiver->schedule.is_wanted,
+						 .has_skipped = schedule_is_pending(&archiver->schedule)};
 }
 
 /* ---- what comes of it ---- */

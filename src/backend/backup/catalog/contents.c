@@ -235,7 +235,8 @@ archived_window_start(Storage *storage, const char *directory, const ArchivedFil
 
 	Assert(interval_ns != 0 && keep != 0);
 	for (uint32_t i = 0; i < listed->count; i++)
-		lowest_index = Min(lowest_index, listed->files[i].last_index);
+		if (listed->files[i].is_backup || listed->files[i].last_index < listed->wal_end)
+			lowest_index = Min(lowest_index, listed->files[i].last_index);
 	for (uint32_t i = listed->count; i > 0; i--)
 	{
 		const ArchivedFile *file = &listed->files[i - 1];
@@ -258,11 +259,22 @@ archived_window_start(Storage *storage, const char *directory, const ArchivedFil
 	return 0;
 }
 
-/* The part that ends at the backup stays: it has the backup's term, and maybe its time. */
-static bool
-archived_is_expired(const ArchivedFile *file, const void *start)
+typedef struct Expiry
 {
-	return file->last_index < *(const uint64_t *) start;
+	uint64_t start, wal_end;
+} Expiry;
+
+/*
+ * The part that ends at the backup stays: it has the backup's term, and maybe its time.  So does the
+ * last part, because only its tagged term shows a rollback of all volumes [archive-6].
+ */
+static bool
+archived_is_expired(const ArchivedFile *file, const void *arg)
+{
+	const Expiry *expiry = arg;
+
+	return file->last_index < expiry->start &&
+		   (file->is_backup || file->last_index < expiry->wal_end);
 }
 
 static bool
@@ -274,7 +286,7 @@ archived_remove_before(Storage *storage, const char *directory, const ArchivedFi
 	for (uint32_t i = 0; i < listed->count && good; i += REMOVE_BATCH)
 	{
 		char *names = archived_names(listed->files + i, Min(listed->count - i, REMOVE_BATCH),
-									 archived_is_expired, &start);
+									 archived_is_expired, &(Expiry){start, listed->wal_end});
 
 		good = names != NULL ? storage_remove(storage, directory, names)
 							 : storage_fail(storage, "out of memory");

@@ -149,6 +149,10 @@ is_descent(Catalog *catalog, CatalogHistory *later, const Replaced *entry)
 {
 	CatalogHistory *first = lineage_next_donor(catalog, later, entry, NULL);
 
+	/* A history's entry for its former token may equal one that a choice has made later. */
+	while (first != NULL && first->id == entry->history_id &&
+		   !catalog_measure(catalog, first)->is_chosen)
+		first = lineage_next_donor(catalog, later, entry, first);
 	return !catalog_measure(catalog, first != NULL ? first : later)->is_chosen;
 }
 

@@ -141,6 +141,10 @@ def test_writes_without_times(program, top):  # noqa: F811
     assert before["timeGapAfter"] and not before["gapAfter"] and before["lastRevision"] == after["firstRevision"] >= 3
     assert restored(program, archive, "--to-time=" + before["lastTime"]) == 2
     assert restored(program, archive, "--to-time=" + after["firstTime"]) == after["firstRevision"]
+    inside = datetime.datetime.fromisoformat(after["firstTime"]) - datetime.timedelta(milliseconds=1)
+    assert inside > datetime.datetime.fromisoformat(before["lastTime"])
+    refused = run(program, "restore", archive, "--to-time=" + inside.isoformat(timespec="milliseconds"), "--data-dir", top / "refused", "--initial-cluster-token=restored")
+    assert refused.returncode != 0 and "the target time is ambiguous" in refused.stderr, refused
     assert restored(program, archive, "--to-revision=3") == 3
 
 

@@ -15,6 +15,7 @@
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/part_fixture.h"
 #include "backup/catalog/archive.h"
+#include "backup/catalog/summary.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
 
@@ -458,6 +459,18 @@ two_histories_are_not_mixed(void **state)
 	assert_int_equal(archive.fork_index, 11);
 }
 
+static void
+a_fork_between_two_parts_is_found(void **state)
+{
+	(void) state;
+	put_part(part_make_in_term(CLUSTER, 1, 10, term_tagged(1, 1)), 1, 10, 0);
+	put_part(part_make_in_term(CLUSTER, 11, 20, term_tagged(2, 2)), 11, 20, 0);
+	assert_string_equal(choose(0, newest), "20");
+	put_part(part_make_in_term(CLUSTER, 11, 20, term_tagged(1, 2)), 11, 20, 0);
+	assert_non_null(strstr(choose(0, newest), "a and b belong to different histories"));
+	assert_string_equal(choose(0, (RestoreTarget){.revision = 100}), "10");
+}
+
 /* Entries after the last point may have been written before or after the target time. */
 static void
 a_target_after_the_end_is_not_reached(void **state)
@@ -582,6 +595,86 @@ long_histories_are_listed_in_windows(void **state)
 	}
 }
 
+static Summary summary;
+
+/* Describes the only history, and returns its ranges. */
+static const char *
+summarize(void)
+{
+	static Storage storage;
+	static Catalog catalog;
+	static char text[256];
+
+	summary_close(&summary);
+	catalog_free(&catalog);
+	storage = storage_directory(folder);
+	assert_true(catalog_read(&catalog, &storage, NULL));
+	summary = (Summary){.catalog = &catalog, .depth = SUMMARY_ALL_WAL};
+	assert_true(summary_next(&summary));
+	text[0] = '\0';
+	for (const SummaryRange *range = summary.ranges; range < summary.ranges + summary.range_count;
+		 range++)
+		(void) snprintf(text + strlen(text), sizeof(text) - strlen(text),
+						"%" PRId64 "-%" PRId64 "%s;", range->first_revision, range->last_revision,
+						range->has_gap_after ? " gap" : "");
+	return text;
+}
+
+static void
+directories_of_one_history_are_listed_as_one(void **state)
+{
+	(void) state;
+	add_history(1, 0xa);
+	add_backup(5);
+	add_backup(15);
+	add_part(CLUSTER, 1, 10, 0);
+	add_part(CLUSTER, 11, 20, 0);
+	add_part(CLUSTER, 31, 40, 0);
+	add_history(2, 0xa);
+	add_backup(15);
+	for (uint64_t first = 11; first < 50; first += 10)
+		add_part(CLUSTER, first, first + 9, 0);
+	assert_string_equal(summarize(), "50-150;150-500;");
+	assert_true(summary.backup_count == 2 && summary.part_count == 5 && !summary.has_corrupt);
+	assert_string_equal(
+		replay(open_archive(NULL, (RestoreTarget){.revision = 140}, PURPOSE_MANUAL)), "14");
+	assert_string_equal(
+		replay(open_archive(NULL, (RestoreTarget){.revision = 250}, PURPOSE_MANUAL)), "25");
+}
+
+/* The members have begun together, and the later directory has no part to compare. */
+static void
+a_second_directory_with_only_a_backup_is_no_rival(void **state)
+{
+	(void) state;
+	add_history(1, 0xa);
+	add_backup(5);
+	add_part(CLUSTER, 1, 20, 0);
+	add_history(2, 0xa);
+	add_backup(5);
+	subdirectory[0] = '\0';
+	write_file("lineage-2-a-1-a-0-5-0", "", 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "20");
+	assert_string_equal(summarize(), "50-200;");
+	assert_int_equal(summary.backup_count, 1);
+}
+
+static void
+a_part_of_a_later_level_is_not_corrupt(void **state)
+{
+	PartBytes part = part_make(CLUSTER, 11, 20);
+	PartHeader *header = (PartHeader *) (void *) part.data;
+
+	(void) state;
+	add_backup(5);
+	add_part(CLUSTER, 1, 10, 0);
+	header->version = 1000;
+	part_seal(header);
+	put_part(part, 11, 20, 0);
+	assert_string_equal(summarize(), "50-100 gap;");
+	assert_true(summary.has_unreadable && !summary.has_corrupt);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int
@@ -592,6 +685,7 @@ main(void)
 		TEST(the_oldest_backup_with_all_of_its_log_is_found),
 		TEST(parts_may_overlap),
 		TEST(two_histories_are_not_mixed),
+		TEST(a_fork_between_two_parts_is_found),
 		TEST(a_missing_part_is_named),
 		TEST(a_damaged_part_is_named),
 		TEST(a_part_of_another_cluster_is_named),
@@ -609,6 +703,9 @@ main(void)
 		TEST(histories_are_not_passed_over_silently),
 		TEST(a_chosen_directory_stands_for_its_own_history),
 		TEST(long_histories_are_listed_in_windows),
+		TEST(directories_of_one_history_are_listed_as_one),
+		TEST(a_second_directory_with_only_a_backup_is_no_rival),
+		TEST(a_part_of_a_later_level_is_not_corrupt),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

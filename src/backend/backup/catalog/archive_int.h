@@ -10,6 +10,9 @@
 #include "backup/catalog/archive.h"
 #include "base/format/entry.h"
 
+/* A target time may lack the writes of so long before it. */
+#define LAST_SECOND_MS 1000
+
 /* A failure that counts only if no other file replaces the faulty one. */
 typedef struct DeferredFault
 {

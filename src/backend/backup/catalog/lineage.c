@@ -263,6 +263,16 @@ lineage_mark_current(Catalog *catalog)
 	return count;
 }
 
+/* Without a choice, a history's second directory stems from members that began together. */
+static bool
+shares_log(Catalog *catalog, const CatalogHistory *history, const CatalogHistory *furthest)
+{
+	LogMatch match = directories_match(catalog, history, furthest, &(uint64_t){0});
+
+	return match == LOGS_AGREE || (match == LOGS_UNKNOWN && !history->is_chosen &&
+								   !furthest->is_chosen && !catalog->is_incomplete);
+}
+
 CatalogHistory *
 lineage_only_history(Catalog *catalog)
 {
@@ -274,7 +284,7 @@ lineage_only_history(Catalog *catalog)
 	for (CatalogHistory *history = catalog->histories; history < end; history++)
 		if (history->is_current && history != furthest &&
 			(history->id != furthest->id || history->was_refused || !furthest->has_backup ||
-			 directories_match(catalog, history, furthest, &(uint64_t){0}) != LOGS_AGREE))
+			 !shares_log(catalog, history, furthest)))
 			return NULL;
 	for (CatalogHistory *history = catalog->histories; history < end; history++)
 		history->is_twin |= history->is_current;

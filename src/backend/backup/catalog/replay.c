@@ -16,8 +16,6 @@
 
 /* So many parts before a gap are read, because they may overlap, be corrupt or have no point. */
 #define GAP_PARTS_MAX 8
-/* A target time may lack the writes of so long before it. */
-#define LAST_SECOND_MS 1000
 
 typedef struct PartReplay
 {
@@ -30,6 +28,7 @@ typedef struct PartReplay
 	DeferredFault fault;
 	uint64_t fault_index; /* the last one of the faulty part */
 	uint64_t write_term;  /* of the first write after stop_index that may precede the time, or 0 */
+	uint64_t read_term;   /* of the entry at read_index, or 0 */
 	bool is_time_passed;
 } PartReplay;
 
@@ -166,7 +165,16 @@ replay_entry(PartReplay *replay, const WalRecordHeader *record)
 	const EntryPoint *point = point_in(record);
 	Status status;
 
+	/* An election has one tag, so this shows a fork between parts that do not overlap. */
+	if (record->term != replay->read_term && term_is_tagged(record->term) &&
+		term_is_tagged(replay->read_term) &&
+		term_untagged(record->term) <= term_untagged(replay->read_term))
+		return archive_fail(archive, RUSD_INVALID, "",
+							"the entries %" PRIx64 " and %" PRIx64
+							" belong to different histories, as after a rollback of all volumes",
+							replay->read_index, record->index);
 	replay->read_index = record->index;
+	replay->read_term = record->term;
 	if (record->index > archive->stop_index)
 		return replay_entry_after_time(replay, record);
 	archive->message[0] = '\0';

@@ -18,9 +18,18 @@
 
 #define SMALL_WAL_BYTES (UINT64_C(32) << 20)
 #define SMALL_WAL_PARTS 1024
-#define POINT_INTERVAL_MS 1000
 /* The longest text of a range, without separators. */
 #define RANGE_BYTES 150
+
+/* What the directories that a restore tries first have of the same Raft log. */
+typedef struct Cover
+{
+	uint64_t backup_index, part_index; /* files that end before these are no duplicates */
+	uint64_t end_index;                /* 0: there is no such directory */
+	SummaryRange first;                /* their earliest range, or zeroed */
+} Cover;
+
+#define NO_COVER ((Cover){.backup_index = UINT64_MAX, .part_index = UINT64_MAX})
 
 /* ---- one range ---- */
 
@@ -32,14 +41,16 @@ typedef struct RangeScan
 	bool stops_at_point;
 	uint64_t counted_index; /* last_revision includes the writes up to this entry */
 	uint64_t write_index;   /* the last entry that may have added a revision */
-	uint64_t write_term;    /* of the first such entry after the last point, or 0 */
+	uint64_t write_term;    /* of the first write after the last point, or 0 */
 	uint64_t point_ms;      /* of that point, or 0 */
 } RangeScan;
 
 static void
 summary_fault(Summary *summary, const Archive *archive, Status status)
 {
-	bool is_unreadable = status == RUSD_IO || status == RUSD_NO_MEMORY;
+	/* [restore-17]  A later version can read such a part. */
+	bool is_unreadable = status == RUSD_IO || status == RUSD_NO_MEMORY ||
+						 (status == RUSD_INVALID && strstr(archive->message, part_too_new) != NULL);
 
 	summary->has_unreadable |= is_unreadable;
 	summary->has_corrupt |= !is_unreadable;
@@ -70,20 +81,18 @@ scan_entry(void *arg, const WalRecordHeader *record)
 	if (record->kind == ENTRY_PUT || record->kind == ENTRY_DELETE_RANGE ||
 		record->kind == ENTRY_TXN || record->kind == ENTRY_LEASE_REVOKE ||
 		record->kind == ENTRY_FOLLOW)
-	{
 		scan->write_index = record->index;
-		if (scan->write_term == 0)
-			scan->write_term = record->term;
-	}
+	if (record_is_write(record) && scan->write_term == 0)
+		scan->write_term = record->term;
 	if (point == NULL)
 		return RUSD_OK;
 	scan->counted_index = Max(scan->counted_index, point->index);
 	scan->archive->revision = range->last_revision = Max(range->last_revision, point->revision);
 	/* [restore-11]  The point of a later leader does not tell the time of a write. */
 	if (scan->point_ms != 0 && scan->write_term != 0 && scan->write_term != record->term &&
-		point->wall_ms > scan->point_ms + POINT_INTERVAL_MS + 1)
+		point->wall_ms > scan->point_ms + LAST_SECOND_MS + 1)
 	{
-		range->last_ms = scan->point_ms + POINT_INTERVAL_MS;
+		range->last_ms = scan->point_ms + LAST_SECOND_MS;
 		range->has_untimed_end = true;
 		if (end_range(scan) != RUSD_OK)
 			return RUSD_NO_MEMORY;
@@ -176,24 +185,29 @@ add_range(Summary *summary, Archive *archive, const char *directory, bool reads_
 /* ---- one directory ---- */
 
 static Status
-count_parts(Summary *summary, Archive *archive, bool *is_small)
+count_parts(Summary *summary, Archive *archive, Cover *cover, bool *is_small)
 {
 	PartCursor cursor = {.archive = archive};
-	uint64_t count = 0, bytes = 0;
+	uint64_t count = 0, bytes = 0, covered_index = cover->part_index;
 	Status status;
 
 	for (; (status = part_cursor_next(&cursor)) == RUSD_OK; count++)
+	{
 		bytes += cursor.part->bytes;
+		cover->part_index = Min(cover->part_index, cursor.part->last_index);
+		summary->part_count += cursor.part->last_index < covered_index;
+		summary->bytes += cursor.part->last_index < covered_index ? cursor.part->bytes : 0;
+	}
 	part_cursor_close(&cursor);
-	summary->part_count += count;
-	summary->bytes += bytes;
 	*is_small = count <= SMALL_WAL_PARTS && bytes <= SMALL_WAL_BYTES;
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
 static void
-add_backups(Summary *summary, Archive *archive, const char *directory, bool reads_all)
+add_backups(Summary *summary, Archive *archive, const char *directory, Cover *cover, bool reads_all)
 {
+	uint64_t covered_index = cover->backup_index;
+
 	for (uint32_t i = 0; i < archive->listed.count; i++)
 	{
 		const ArchivedFile *file = &archive->listed.files[i];
@@ -211,16 +225,19 @@ add_backups(Summary *summary, Archive *archive, const char *directory, bool read
 			if (status == RUSD_OK)
 				status = add_range(summary, archive, directory, reads_all);
 		}
-		if (status != RUSD_OK)
+		/* No write is lost in a gap that another directory passes. */
+		if (status != RUSD_OK &&
+			(status != RUSD_NOT_FOUND || cover->end_index < archive->listed.last_index))
 			summary_fault(summary, archive, status);
-		summary->backup_count++;
-		summary->bytes += file->bytes;
+		cover->backup_index = Min(cover->backup_index, file->last_index);
+		summary->backup_count += file->last_index < covered_index;
+		summary->bytes += file->last_index < covered_index ? file->bytes : 0;
 		summary->last_backup_ns = Max(summary->last_backup_ns, file->stored_ns);
 	}
 }
 
 static void
-add_directory(Summary *summary, const char *directory)
+add_directory(Summary *summary, const char *directory, Cover *cover)
 {
 	/* With this purpose, the message about a corrupt part has no advice for a restore. */
 	Archive archive = {
@@ -236,13 +253,13 @@ add_directory(Summary *summary, const char *directory)
 		status =
 			archive_fail(&archive, RUSD_IO, "", "directory is unreadable: " ARCHIVE_IS_WRAPPED);
 	if (status == RUSD_OK)
-		status = count_parts(summary, &archive, &is_small);
+		status = count_parts(summary, &archive, cover, &is_small);
 	if (status == RUSD_OK)
 	{
 		bool reads_all = summary->depth >= (is_small ? SUMMARY_SMALL_WAL : SUMMARY_ALL_WAL);
 
 		archive.scratch = reads_all ? summary->scratch : NULL;
-		add_backups(summary, &archive, directory, reads_all);
+		add_backups(summary, &archive, directory, cover, reads_all);
 	}
 	else
 		summary_fault(summary, &archive, status);
@@ -253,6 +270,12 @@ add_directory(Summary *summary, const char *directory)
 
 /* ---- one history ---- */
 
+static bool
+is_directory_of(const CatalogHistory *directory, const CatalogHistory *history)
+{
+	return directory == history || (history->id != 0 && directory->id == history->id);
+}
+
 CatalogHistory *
 summary_directory(const Summary *summary, const CatalogHistory *previous)
 {
@@ -261,7 +284,7 @@ summary_directory(const Summary *summary, const CatalogHistory *previous)
 
 	for (size_t i = previous != NULL ? (size_t) (previous - catalog->histories) + 1 : 0;
 		 of != NULL && i < catalog->history_count; i++)
-		if (&catalog->histories[i] == of || (of->id != 0 && catalog->histories[i].id == of->id))
+		if (is_directory_of(&catalog->histories[i], of))
 			return &catalog->histories[i];
 	return NULL;
 }
@@ -289,6 +312,104 @@ names_one_history(const char *path)
 	return false;
 }
 
+/* A restore turns to an earlier directory only for a target before the first range of a later one. */
+static void
+cut_ranges(Summary *summary, uint32_t begin, const SummaryRange *next)
+{
+	for (uint32_t i = begin; i < summary->range_count && next->directory != NULL; i++)
+	{
+		SummaryRange *range = &summary->ranges[i];
+
+		if (next->first_ms != 0)
+			range->last_ms = Min(range->last_ms, next->first_ms - 1);
+		if (range->last_ms < range->first_ms)
+			range->first_ms = range->last_ms = 0;
+		if (range->first_revision > next->first_revision - (range->first_ms == 0))
+			summary->range_count = i;
+		else if (range->last_revision >= next->first_revision)
+		{
+			range->last_revision = next->first_revision;
+			range->has_gap_after = range->may_reach_further = false;
+		}
+		else if (i + 1 == summary->range_count)
+			range->has_gap_after = range->last_revision + 1 < next->first_revision;
+	}
+}
+
+static void
+reverse_ranges(Summary *summary, uint32_t begin)
+{
+	for (uint32_t end = summary->range_count; begin + 1 < end; begin++, end--)
+	{
+		SummaryRange first = summary->ranges[begin];
+
+		summary->ranges[begin] = summary->ranges[end - 1];
+		summary->ranges[end - 1] = first;
+	}
+}
+
+/* [restore-19]  Returns the directory with which a restore begins, or NULL if none has a backup. */
+static CatalogHistory *
+furthest_directory(const Summary *summary)
+{
+	CatalogHistory *furthest = NULL;
+
+	for (CatalogHistory *directory = summary_directory(summary, NULL); directory != NULL;
+		 directory = summary_directory(summary, directory))
+		if (directory->has_backup && (furthest == NULL || directory->is_chosen ||
+									  directory->end.index >= furthest->end.index))
+			furthest = directory;
+	return furthest;
+}
+
+/* A copy or a rollback leaves another Raft log, whose directory is described by itself. */
+static bool
+has_same_log(Catalog *catalog, const CatalogHistory *directory, const CatalogHistory *furthest)
+{
+	return furthest != NULL && !directory->was_refused &&
+		   directory->end.index <= furthest->end.index &&
+		   directories_match(catalog, directory, furthest, &(uint64_t){0}) != LOGS_DIFFER;
+}
+
+/* Goes back from the furthest directory, as a restore does, and then puts the ranges in order. */
+static void
+add_directories(Summary *summary)
+{
+	Catalog *catalog = summary->catalog;
+	const CatalogHistory *furthest = furthest_directory(summary);
+	Cover cover = NO_COVER;
+
+	if (furthest != NULL)
+	{
+		add_directory(summary, furthest->name, &cover);
+		cover.end_index = furthest->end.index;
+		if (summary->range_count > 0)
+			cover.first = summary->ranges[0];
+		reverse_ranges(summary, 0);
+	}
+	for (uint32_t i = catalog->history_count; i > 0; i--)
+	{
+		const CatalogHistory *directory = &catalog->histories[i - 1];
+		uint32_t begin = summary->range_count;
+
+		if (directory == furthest || !is_directory_of(directory, summary->history))
+			continue;
+		if (!has_same_log(catalog, directory, furthest))
+			add_directory(summary, directory->name, &NO_COVER);
+		else
+		{
+			add_directory(summary, directory->name, &cover);
+			if (!lineage_follows(catalog, furthest, directory))
+				summary->range_count = begin;
+			cut_ranges(summary, begin, &cover.first);
+			if (summary->range_count > begin)
+				cover.first = summary->ranges[begin];
+		}
+		reverse_ranges(summary, begin);
+	}
+	reverse_ranges(summary, 0);
+}
+
 static void
 add_history(Summary *summary)
 {
@@ -305,8 +426,8 @@ add_history(Summary *summary)
 		summary->is_current |=
 			replacer == NULL &&
 			(catalog_measure(catalog, directory)->has_files || directory->is_chosen);
-		add_directory(summary, directory->name);
 	}
+	add_directories(summary);
 	summary->is_current &= !catalog->is_incomplete;
 	if (summary->is_current || catalog->is_incomplete)
 		summary->replacer = NULL;
@@ -328,7 +449,7 @@ summary_next(Summary *summary)
 		{
 			summary->is_current =
 				catalog->history_count == 0 && !names_one_history(catalog->storage->path);
-			add_directory(summary, "");
+			add_directory(summary, "", &NO_COVER);
 			return true;
 		}
 	}

@@ -8,10 +8,6 @@
 
 #include "world.h"
 
-/* Offsets in the name of a directory. */
-#define TOKEN_AT 9
-#define HISTORY_AT 26
-
 bool
 has_token(const char *directory, const char *token)
 {
@@ -223,10 +219,9 @@ check_election(const Site *site)
 {
 	uint64_t own = site->cluster.history.id;
 
-	/* A member that looks elsewhere campaigns, and releases the others. */
-	for (uint32_t i = 0; i < site->cluster.size; i++)
-		if (site->members[i].mistake != MISTAKE_NONE)
-			world.histories[own].escaped_ns = world.now_ns;
+	/* The limit "a member with other flags" of doc/fault-model.md: it campaigns. */
+	if (site->leader->mistake != MISTAKE_NONE)
+		world.histories[own].escaped_ns = world.now_ns;
 	if (world.has_lost || world.weather != BUCKET_GOOD ||
 		world.weather_ns >= site->leader->started_ns)
 		return;

@@ -306,8 +306,6 @@ move_site(Site *site, const Member *saving)
 static void
 restart_with(Member *member, Mistake mistake)
 {
-	if (member->mistake != MISTAKE_NONE)
-		world.histories[member->site->cluster.history.id].escaped_ns = world.now_ns;
 	member_crash(member);
 	member->mistake = mistake;
 	member_start(member);

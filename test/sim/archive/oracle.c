@@ -152,6 +152,17 @@ oracle_owed_writes(const char *token, uint64_t id)
 	return owed;
 }
 
+/* A drill is one no more once a cluster with this token has begun from it. */
+static bool
+was_adopted(uint64_t drill, bool is_other)
+{
+	for (uint64_t id = drill + 1; id <= world.history_count; id++)
+		if (world.histories[id].parent == drill &&
+			(world.histories[id].began_ns[is_other] != 0 || was_adopted(id, is_other)))
+			return true;
+	return false;
+}
+
 static void
 check_drill(const char *token, const Restored *restored)
 {
@@ -168,6 +179,9 @@ check_drill(const char *token, const Restored *restored)
 	{
 		const History *drill = &world.histories[other];
 
+		if (drill->began_ns[!is_other] != 0 && (drill->named >> id & 1) != 0 &&
+			was_adopted(other, is_other))
+			return;
 		/* The child of a drill is a drill too. */
 		if (drill->began_ns[!is_other] != 0 &&
 			Max(drill->began_ns[!is_other], drill->marked_ns) + DRILL_MARGIN_NS >=
@@ -180,23 +194,41 @@ check_drill(const char *token, const Restored *restored)
 	violation("a drill blocks nothing", "%s", restored->message);
 }
 
-/* Members that create their directories at the same time can leave parts in one without a backup. */
+static bool
+directory_has_backup(const char *directory)
+{
+	for (const Object *file = world.bucket.items; file < world.bucket.items + world.bucket.count;
+		 file++)
+		if (file->weight != 0 && file->first_index == 0 && strcmp(file->directory, directory) == 0)
+			return true;
+	return false;
+}
+
+/* The limit "parts without a backup" of doc/fault-model.md: no restore reaches their entries. */
 static bool
 has_stranded_parts(void)
 {
 	for (const Object *part = world.bucket.items; part < world.bucket.items + world.bucket.count;
 		 part++)
 	{
-		bool is_stranded = part->first_index != 0;
+		bool is_stranded = part->first_index != 0 && !directory_has_backup(part->directory);
 
 		for (const Object *file = world.bucket.items;
 			 file < world.bucket.items + world.bucket.count && is_stranded; file++)
-			is_stranded = file->weight == 0 || file->first_index != 0 ||
-						  strcmp(file->directory, part->directory) != 0;
+			is_stranded = file->weight == 0 || !directory_has_backup(file->directory) ||
+						  strcmp(file->directory + TOKEN_AT, part->directory + TOKEN_AT) != 0 ||
+						  file->last_index < part->last_index;
 		if (is_stranded)
 			return true;
 	}
 	return false;
+}
+
+/* The limit "the seed's record" of doc/fault-model.md: the others join without it. */
+static bool
+lacks_seed_record(uint64_t id)
+{
+	return world.histories[id].has_joiners && !world.histories[id].is_recorded;
 }
 
 void
@@ -204,8 +236,7 @@ oracle_check_refusal(const char *token, const Restored *restored)
 {
 	check_drill(token, restored);
 	if (!world.may_need_choice && !has_stranded_parts() &&
-		world.histories[world.history_count].is_recorded &&
-		has_backup(world.history_count, token) &&
+		!lacks_seed_record(world.history_count) && has_backup(world.history_count, token) &&
 		(strstr(restored->message, "several histories") != NULL ||
 		 (strstr(restored->message, "another --initial-cluster-token") != NULL &&
 		  !has_files(world.history_count, tokens[token == tokens[0]]))))
@@ -251,11 +282,10 @@ oracle_note_history(uint64_t index)
 		for (uint32_t i = 0; i < SITE_MEMBERS; i++)
 			world.may_need_choice |= site->members[i].is_up;
 	if (world.history_count > 1)
-		world.may_need_choice |= parent != world.history_count - 1 || !has_backup(parent, NULL) ||
-								 !world.histories[parent].is_recorded ||
-								 !writes_cover(history->origin, archived_writes(0, NULL)) ||
-								 world.histories[parent].further_index > index ||
-								 has_unknown_tail(parent, index);
+		world.may_need_choice |=
+			parent != world.history_count - 1 || !has_backup(parent, NULL) ||
+			lacks_seed_record(parent) || !writes_cover(history->origin, archived_writes(0, NULL)) ||
+			world.histories[parent].further_index > index || has_unknown_tail(parent, index);
 }
 
 /* ---- revisions ---- */

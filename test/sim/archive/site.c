@@ -138,6 +138,8 @@ site_tick(Site *site)
 	}
 	if (site->leader == NULL)
 		return;
+	if (site->leader->mistake != MISTAKE_NONE)
+		world.histories[cluster->history.id].escaped_ns = world.now_ns;
 	for (uint32_t i = 0; i < cluster->size; i++)
 		if (site->members[i].is_up && site->members[i].started_ns + NS_PER_S >= world.now_ns)
 			(void) append(site, ENTRY_EMPTY);
@@ -488,6 +490,7 @@ site_found(Site *site, uint32_t size, const Restored *from)
 	for (uint32_t i = 0; i < size; i++)
 		site->members[i].volume = (Volume){.staging = objects_copy(&(Objects){.count = 0})};
 	/* After an automatic restore, the others join with nothing. */
+	world.histories[world.history_count].has_joiners = world.task != NULL && size > 1;
 	for (uint32_t i = 0; i < (world.task != NULL ? 1 : size); i++)
 		site->members[i].volume.lineage = from->lineage;
 }

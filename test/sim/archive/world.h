@@ -25,6 +25,9 @@
 #define LIMIT_MARGIN 128
 #define HISTORIES_MAX 64
 #define QUOTA_BYTES (128 * MIB)
+/* Offsets in the name of a directory. */
+#define TOKEN_AT 9
+#define HISTORY_AT 26
 
 /* The content of a store is the set of writes that it has applied. */
 typedef struct Writes
@@ -187,9 +190,10 @@ typedef struct History
 	uint64_t began_ns[2], stored_ns[2];
 	uint64_t marked_ns;  /* each member may create its directory again */
 	uint64_t named;      /* a bit for each history that its restore has passed over */
-	uint64_t escaped_ns; /* when a member with wrong flags could last have released it */
+	uint64_t escaped_ns; /* when it last had a leader with wrong flags */
 	bool follows_files;  /* its parent had some when it began to upload */
-	bool is_recorded;    /* after an automatic restore, only the seed can store the record */
+	bool has_joiners;    /* after an automatic restore; they cannot store the record */
+	bool is_recorded;    /* by its first member */
 	bool has_branches;   /* its volumes were rolled back at some time */
 	bool lost_choice;
 	bool is_rolled_back;  /* and not chosen since */

@@ -123,8 +123,11 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 		if (!lineage_follows(catalog, history, other) ||
 			(other->id != history->id && (history->is_chosen || parent != NULL)))
 			continue;
+		/* An entry also names another token's directory with the same number. */
 		if (parent == NULL || parent->id != history->id ||
-			(is_same_cluster(other, history) && has_outrun(catalog, other, parent) &&
+			(is_same_cluster(other, history) &&
+			 (has_outrun(catalog, other, parent) ||
+			  (other->sequence == parent->sequence && !parent->has_backup)) &&
 			 other->has_backup))
 			parent = other;
 	}

@@ -190,6 +190,16 @@ branches_off(Catalog *catalog, const CatalogHistory *own, CatalogHistory *later)
 	return false;
 }
 
+/* A child looks unrelated until its seed has stored the record, but has a token of the cluster. */
+static bool
+may_lack_record(Catalog *catalog, const CatalogHistory *own, const CatalogHistory *later)
+{
+	for (const CatalogHistory *twin = catalog->histories; twin < later; twin++)
+		if (twin->is_twin && twin->id == own->id && twin->token == later->token)
+			return lineage_parent(catalog, later) == NULL;
+	return false;
+}
+
 /* A choice continues a history in another directory. */
 static const CatalogHistory *
 first_directory(Catalog *catalog, const CatalogHistory *history)
@@ -232,7 +242,7 @@ tokens_judge(Catalog *catalog, CatalogHistory *own)
 		if (verdict.successor != NULL && lineage_follows(catalog, later, verdict.successor) &&
 			catalog_measure(catalog, later)->has_files)
 			verdict.successor = later;
-		if (!branches_off(catalog, own, later))
+		if (!branches_off(catalog, own, later) && !may_lack_record(catalog, own, later))
 			continue;
 		verdict.descendant = catalog_measure(catalog, later);
 		first = first_directory(catalog, later);

@@ -58,7 +58,8 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 	for (CatalogHistory *earlier = catalog->histories;
 		 own != NULL && successor != NULL && earlier < own; earlier++)
 		if (earlier->id == own->id && earlier->token == own->token &&
-			lineage_replacer(catalog, earlier, BY_OWN_TOKEN | BY_EMPTY) == NULL)
+			lineage_replacer(catalog, earlier, BY_OWN_TOKEN | BY_EMPTY) == NULL &&
+			catalog_measure(catalog, earlier)->end.index > catalog_measure(catalog, own)->end.index)
 			successor = NULL;
 	if (catalog->is_incomplete)
 		return destination_result(place, false);

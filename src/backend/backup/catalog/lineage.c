@@ -344,6 +344,18 @@ inherit_record(const Catalog *catalog, const CatalogHistory *own, const CatalogH
 	return is_named;
 }
 
+/* A member that has tried another token must not extend what a choice has replaced. */
+static bool
+is_settled(const Catalog *catalog, const CatalogHistory *own, const Replaced *entry)
+{
+	for (const CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
+		if (is_same_cluster(other, own) && other->sequence == entry->sequence &&
+			entry->history_id == own->id)
+			return lineage_next_entry(catalog, own, other, &(uint32_t){0}) != NULL;
+	return false;
+}
+
 bool
 lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineage)
 {
@@ -369,7 +381,8 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 		bool applies = entry->history_id != 0 &&
 					   (entry->history_id != own->id || entry->sequence < own->sequence);
 
-		if (applies && !catalog_put_record(catalog, own, *entry))
+		if (applies && !is_settled(catalog, own, entry) &&
+			!catalog_put_record(catalog, own, *entry))
 			return false;
 	}
 	return lineage->count == 0 || lineage_next_entry(catalog, own, NULL, &(uint32_t){0}) != NULL ||

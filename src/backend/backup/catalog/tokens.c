@@ -226,12 +226,16 @@ TokenVerdict
 tokens_judge(Catalog *catalog, CatalogHistory *own)
 {
 	TokenVerdict verdict = {.furthest = own};
+	CatalogHistory *begin = own;
 
 	if (!catalog->has_other_token || FAULT(archive_token_hides_child))
 		return verdict;
 	verdict.last_sign_ns = last_sign_ns(catalog, own);
 	verdict.successor = find_twins(catalog, own, &verdict);
-	for (CatalogHistory *later = own + 1; later < catalog->histories + catalog->history_count;
+	/* A descendant that begins during a choice gets the same number. */
+	while (own->is_chosen && begin > catalog->histories && begin[-1].sequence == own->sequence)
+		begin--;
+	for (CatalogHistory *later = begin; later < catalog->histories + catalog->history_count;
 		 later++)
 	{
 		const CatalogHistory *first;
@@ -247,7 +251,7 @@ tokens_judge(Catalog *catalog, CatalogHistory *own)
 		verdict.descendant = catalog_measure(catalog, later);
 		first = first_directory(catalog, later);
 		is_replaced = lineage_replaces(catalog, later, own);
-		is_silent = first > own &&
+		is_silent = first >= begin &&
 					verdict.last_sign_ns <= first->began_ns + (is_replaced ? COPY_MARGIN_NS : 0);
 		if (later->has_files && (is_replaced ? is_silent || has_returned(catalog, later)
 											 : is_silent && !FAULT(archive_abandoned_returns)))

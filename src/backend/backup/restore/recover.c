@@ -424,6 +424,28 @@ recover_step(Recovery *recovery, Catalog *catalog, const ArchiveRequest *request
 	}
 }
 
+/* An unrelated cluster that has stored nothing yet may still be the one that was meant. */
+static bool
+recover_adopt_token(Catalog *catalog)
+{
+	if (!lineage_adopt_token(catalog))
+		return false;
+	for (CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
+	{
+		bool is_related = false;
+
+		for (const CatalogHistory *own = catalog->histories;
+			 own < catalog->histories + catalog->history_count; own++)
+			is_related |= own->token == catalog->token &&
+						  (own->id == other->id || lineage_follows(catalog, own, other) ||
+						   lineage_follows(catalog, other, own));
+		if (!is_related && !catalog_measure(catalog, other)->has_files)
+			return false;
+	}
+	return true;
+}
+
 /* [restore-14] */
 static void
 recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveReply *reply)
@@ -432,7 +454,7 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 	Catalog catalog;
 	bool good = recover_read(&catalog, &storage, NULL);
 
-	if (good && catalog.has_other_token && !lineage_adopt_token(&catalog))
+	if (good && catalog.has_other_token && !recover_adopt_token(&catalog))
 	{
 		catalog_free(&catalog);
 		good = recover_read(&catalog, &storage, config.initial_cluster_token);

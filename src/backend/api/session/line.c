@@ -76,7 +76,8 @@ line_limit_input(const Line *line, uint64_t share)
 LineInput
 line_input(Line *line, uint64_t now_ns)
 {
-	struct tcp_info info;
+	/* An emulator may fill only its first bytes. */
+	struct tcp_info info = {0};
 	socklen_t length = sizeof(info);
 
 	if (likely(now_ns < line->fresh_ns))

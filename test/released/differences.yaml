@@ -15,6 +15,10 @@
 # An entry for a default or limit names it.  With "lifted", it may only increase:
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
+288c6b6:
+  - value: server/*/large-requests/max-connections
+    lifted: connections share the request memory that a raised --max-request-bytes adds
+
 ea38ccd:
   - suite: test/cluster/keyrecovery.py
     test: test_unset_variables_and_wrong_options

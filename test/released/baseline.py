@@ -25,7 +25,8 @@ COMMAND_TESTS = {"test/cluster/archive_reading.py": "all_commands or rehearsal o
                  "test/cluster/keyrecovery.py": "actions_and_undo or test_snapshot or archive_by_time or wrong_options",
                  "test/cluster/recovery.py": "rehearsal_and_commands"}
 # These check the release's sources, not behaviour.  Each has a pytest ID and a TAP name.
-SOURCE_CHECKS = {CHART + "::test_versions": "chart: versions", "test/regress/manual.py::test_man_page_is_complete": "the man page"}
+SOURCE_CHECKS = {CHART + "::test_versions": "chart: versions", CHART + "::test_zone_names_are_those_of_the_server": "chart: zone names",
+                 "test/regress/manual.py::test_man_page_is_complete": "the man page"}
 # The calling test already holds a slot, and waiting for a second one could deadlock.
 PYTEST = "import contextlib, pytest, sys; sys.path.insert(0, 'test/lib'); import tiers; tiers.slots = contextlib.nullcontext; sys.exit(pytest.main())"
 

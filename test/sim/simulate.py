@@ -65,6 +65,7 @@ def test_archive(build, run_tap, seeds):
     run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [109658, 113658, 201444, 201958, 208392, 407761, 518232, 518523, 601240, 619552, 701029, 717556])
 def test_archive_regressions(build, run_tap, seed):
     run_tap(build + "/test/sim/archive_simulator", *arguments([seed]))

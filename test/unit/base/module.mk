@@ -61,6 +61,7 @@ test_shown_EXTRA := test/unit/fixtures/ipc_fixture.o
 UNIT_TESTS += test_instant
 test_instant_OBJS := src/backend/base/utils/instant.o $(LOG_OBJS)
 UNIT_TESTS += test_thread
+UNIT_TESTS += test_shellcommand
 UNIT_TESTS += test_utf8
 UNIT_TESTS += test_utils
 test_utils_OBJS := src/backend/base/utils/arena.o $(LOG_OBJS)

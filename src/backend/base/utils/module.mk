@@ -19,6 +19,7 @@ SERVER_OBJS += src/backend/base/utils/loglimit.o
 SERVER_OBJS += src/backend/base/utils/logline.o
 SERVER_OBJS += src/backend/base/utils/progress.o
 SERVER_OBJS += src/backend/base/utils/socket.o
+SERVER_OBJS += src/backend/base/utils/shellcommand.o
 SERVER_OBJS += src/backend/base/utils/spelling.o
 SERVER_OBJS += src/backend/base/utils/status.o
 SERVER_OBJS += src/backend/base/utils/units.o

@@ -1,0 +1,143 @@
+/*
+ * shellcommand.c
+ *	  Formats the command lines that messages advise.
+ *
+ * src/backend/base/utils/shellcommand.c
+ */
+#include "rusd.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/utils/shellcommand.h"
+#include "base/utils/utf8.h"
+
+ShellCommand
+shell_command(char *buffer, size_t size)
+{
+	buffer[0] = '\0';
+	return (ShellCommand){.text = buffer, .size = size};
+}
+
+static printf_like(2, 0) void put_list(ShellCommand *command, const char *format, va_list arguments)
+{
+	size_t left = command->size - command->length;
+	int length = vsnprintf(command->text + command->length, left, format, arguments);
+
+	if (length < 0 || (size_t) length >= left)
+		command->is_unusable = true;
+	else
+		command->length += (size_t) length;
+}
+
+static printf_like(2, 3) void put(ShellCommand *command, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	put_list(command, format, arguments);
+	va_end(arguments);
+}
+
+void
+shell_add(ShellCommand *command, const char *format, ...)
+{
+	va_list arguments;
+
+	if (command->length > 0)
+		put(command, " ");
+	va_start(arguments, format);
+	put_list(command, format, arguments);
+	va_end(arguments);
+}
+
+/* Returns the length of the first character, or 0 if a terminal cannot show it. */
+static size_t
+printable_length(const uint8_t *at, size_t length)
+{
+	size_t size = utf8_length(at, length);
+
+	return size > 0 && !utf8_is_unprintable(at, size) ? size : 0;
+}
+
+static bool
+is_printable(Bytes data)
+{
+	for (size_t size; data.length > 0; bytes_skip(&data, size))
+		if ((size = printable_length(data.data, data.length)) == 0)
+			return false;
+	return true;
+}
+
+static bool
+needs_quotes(Bytes data)
+{
+	static const char plain[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:,@=";
+
+	for (size_t i = 0; i < data.length; i++)
+		if (memchr(plain, data.data[i], sizeof(plain) - 1) == NULL)
+			return true;
+	/* zsh expands a leading "=" to the path of a program. */
+	return data.length == 0 || data.data[0] == '=';
+}
+
+static void
+put_single_quoted(ShellCommand *command, Bytes data)
+{
+	put(command, "'");
+	for (size_t i = 0; i < data.length; i++)
+		if (data.data[i] == '\'')
+			put(command, "'\\''");
+		else
+			put(command, "%c", data.data[i]);
+	put(command, "'");
+}
+
+/*
+ * A shell without $'...' reads this as "$" and a quoted string.  Quotes are escaped by number, so
+ * that the string does not end early there.
+ */
+static void
+put_escaped(ShellCommand *command, Bytes data)
+{
+	put(command, "$'");
+	while (data.length > 0)
+	{
+		size_t size = printable_length(data.data, data.length);
+
+		if (size == 0 || data.data[0] == '\'' || data.data[0] == '\\')
+			put(command, "\\%03o", data.data[0]);
+		else
+			put(command, "%.*s", (int) size, data.data);
+		bytes_skip(&data, size > 0 ? size : 1);
+	}
+	put(command, "'");
+}
+
+void
+shell_add_bytes(ShellCommand *command, const char *lead, Bytes data)
+{
+	shell_add(command, "%s", lead);
+	if (data.length > 0 && memchr(data.data, '\0', data.length) != NULL)
+		command->is_unusable = true;
+	else if (!needs_quotes(data))
+		put(command, "%.*s", (int) data.length, data.data);
+	else if (is_printable(data))
+		put_single_quoted(command, data);
+	else
+		put_escaped(command, data);
+}
+
+void
+shell_add_text(ShellCommand *command, const char *lead, const char *text)
+{
+	shell_add_bytes(command, lead, (Bytes){(const uint8_t *) text, strlen(text)});
+}
+
+const char *
+shell_text(const ShellCommand *command)
+{
+	return command->is_unusable ? "# this command is too long to print, or has a NUL byte"
+								: command->text;
+}

@@ -1,4 +1,4 @@
-"""Options, fixtures and reporting of all tests.  See doc/contributing.md.
+"""Options, fixtures and reporting of all tests.  See doc/internals/contributing.md.
 
 test/conftest.py
 """

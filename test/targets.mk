@@ -1,4 +1,4 @@
-# Test targets.  Each one builds what it needs and calls pytest (doc/contributing.md).
+# Test targets.  Each one builds what it needs and calls pytest (doc/internals/contributing.md).
 #
 # V=1 shows the tests and their output, ONLY=TEXT selects by name, and SEED=N repeats random choices.  Tests read
 # other variables, such as ROUNDS, from the environment.

@@ -1,5 +1,5 @@
 # doc/kubernetes.md describes installation, scaling, backup and recovery.
-# "make docs" copies the comment above each value to doc/helm-values.md.
+# "make docs" copies the comment above each value to doc/reference/helm-values.md.
 
 # Number of members. Change it here, never with "kubectl scale".
 replicas: 3
@@ -58,7 +58,7 @@ extraContainers: []
 extraInitContainers: []
 
 persistence:
-  # Size of each member's volume: about four times the quota (doc/hardware.md), plus one snapshot if
+  # Size of each member's volume: about four times the quota (doc/reference/hardware.md), plus one snapshot if
   # archive.enabled. Snapshots are not compressed: allow three times the data for Kubernetes
   # objects, and at most 16 times. To change the size, see doc/kubernetes.md#growing-volumes.
   size: 10Gi
@@ -306,8 +306,8 @@ restore:
   # If the source is encrypted, a copy of its s3.encryption.existingSecret.
   sourceEncryptionSecret: ""
   # If all members are empty, restore the archive to this time, such as "2026-12-21T13:03:20Z". It
-  # needs a date and a zone (doc/time-formats.md). A target applies only once: see
-  # doc/automatic-restore.md#restoring-an-earlier-state.
+  # needs a date and a zone (doc/reference/time-formats.md). A target applies only once: see
+  # doc/reference/automatic-restore.md#restoring-an-earlier-state.
   toTime: ""
   # A revision to restore the archive to, instead of toTime; 0: none.
   toRevision: 0

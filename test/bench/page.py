@@ -18,7 +18,7 @@ from overload import LEASES, MULTIPLES, RECOVERY_LIMIT
 from table import number
 
 MORE, LESS = True, False        # which is better
-PAGE, CHART = "doc/benchmarks.md", "images/benchmarks.svg"
+PAGE, CHART = "doc/reference/benchmarks.md", "images/benchmarks.svg"
 HEADLINE = "Measured against etcd"      # in the README, before the generated list
 
 # Label, direction, part, and the name of the part's row.
@@ -134,7 +134,7 @@ def comparison(parts: dict[str, Any]) -> tuple[str, str]:
     """Returns the tables and their chart."""
     sections = {heading: selected(parts, wanted) for heading, wanted in SECTIONS.items()}
     bars = {heading: [(re.sub(r" \(.*\)$", "", f.label), advantage) for f in figures if (advantage := f.advantage())] for heading, figures in sections.items()}
-    blocks = ["![The ratios of the following tables](%s)" % CHART, *(compared(*section) for section in sections.items())]
+    blocks = ["![The ratios of the following tables](../%s)" % CHART, *(compared(*section) for section in sections.items())]
     blocks.append(capacity(parts["quota"]))
     return "\n\n".join(blocks), chart.ratios("rusd compared with etcd (logarithmic scale)", bars)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the published benchmarks, and writes the tables and chart of doc/benchmarks.md and the figures of the README.
+"""Runs the published benchmarks, and writes the tables and chart of doc/reference/benchmarks.md and the figures of the README.
 
 test/bench/report.py
 """

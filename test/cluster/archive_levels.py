@@ -22,7 +22,7 @@ from upgrade import LAST, finish_upgrade, released
 pytestmark = pytest.mark.slow
 
 LEVEL = int(defined("RUSD_LEVEL", "base/format/entry.h"))
-# From doc/formats.
+# From doc/internals/formats.
 HEADER_BYTES, VERSION_AT = 96, 8
 RECORD_BYTES, LENGTH_AT, KIND_AT = 24, 0, 4
 ENTRY_HEADER_BYTES, ENTRY_LEVEL = 40, 10

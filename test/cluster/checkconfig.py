@@ -142,7 +142,7 @@ def test_sources(program, tmp_path):
     assert found["archive-timeout"] == ("1m30s", "variable RUSD_ARCHIVE_TIMEOUT") and found["wal-buffers"][0] == "32MiB"
     assert found["log-level"] == ("debug", "file %s" % reloaded)
     assert found["compaction-batch-limit"][0] == "7" and found["compaction-batch-limit"][1].startswith("legacy name experimental-compaction-batch-limit")
-    documented = pathlib.Path("doc/parameters.md").read_text().split("## Legacy flags")[0]
+    documented = pathlib.Path("doc/reference/parameters.md").read_text().split("## Legacy flags")[0]
     assert set(found) == set(re.findall(r"^\| `([\w-]+)` \|", documented, re.M)) - {"version"}
 
     file.write_text(json.dumps({"name": "filed", "initial-cluster-state": "auto", "restore-from-archive": True, "restore-source": "a:b",

@@ -1,6 +1,6 @@
 """Finds members whose data differ from those of the others: while the cluster runs, at compactions, and at the start.
 
-The test changes a value in the data file of a stopped member, and seals the page again (doc/formats/pages.md).  So only a comparison finds it.
+The test changes a value in the data file of a stopped member, and seals the page again (doc/internals/formats/pages.md).  So only a comparison finds it.
 
 test/cluster/corrupt.py
 """
@@ -53,7 +53,7 @@ def spoil(member: Member, old: bytes = SOUND, new: bytes = SPOILT) -> None:
 
 
 def advance(member: Member, revisions: int) -> None:
-    """Raises the revision in a member's control record above the one that it has reached (doc/formats/control.md)."""
+    """Raises the revision in a member's control record above the one that it has reached (doc/internals/formats/control.md)."""
     with open(os.path.join(member.stored, "control"), "r+b") as f:
         for at in (0, COPY):
             f.seek(at)

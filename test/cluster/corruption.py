@@ -70,7 +70,7 @@ def newest_copy(content: bytes, field: int) -> int:
 
 
 def checkpoint_target(stored: Path, file: str) -> Target:
-    """See doc/formats/control.md and pages.md."""
+    """See doc/internals/formats/control.md and pages.md."""
     control = (stored / "control").read_bytes()
     record = newest_copy(control, 16)
     (page,) = struct.unpack_from("<Q", control, record + 1120)

@@ -1,4 +1,4 @@
-"""Executes doc/credentials.md, and checks that the old credentials stop working.
+"""Executes doc/reference/credentials.md, and checks that the old credentials stop working.
 
 test/cluster/credentials.py
 """

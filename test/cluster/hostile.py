@@ -32,7 +32,7 @@ LOGINS, CONNECTIONS = 10000, 8
 QUIET = 500                     # puts of the other client before the hostile ones begin
 WRONG = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
 LATE = ("UNAVAILABLE", "etcdserver: request timed out")
-# A connection with too many requests is refused in many ways (doc/differences.md, D14), or closed.
+# A connection with too many requests is refused in many ways (doc/reference/differences.md, D14), or closed.
 NOT_NOW = {"UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "INTERNAL"}
 OFF = ("FAILED_PRECONDITION", "etcdserver: authentication is not enabled")
 INVALID = ("UNAUTHENTICATED", "etcdserver: invalid auth token")

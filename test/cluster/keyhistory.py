@@ -258,7 +258,7 @@ def test_bad_arguments(store):
 def test_manual(ctl, node):
     def masked(text):
         return re.sub(r"\d{4}-\S+Z|unknown {13}", "*", text)
-    page = Path(TOP, "doc/history.md").read_text()
+    page = Path(TOP, "doc/reference/history.md").read_text()
     steps = STEP.findall(page)
     assert sum(bool(expected) for _, expected in steps) == page.count("```text") > 0
     script = "export RUSDCTL_ENDPOINTS=%s\n" % node.endpoint + ("echo " + SEPARATOR).join(commands for commands, _ in steps)

@@ -21,8 +21,8 @@ from node import PATIENCE, TOP, Failure, alive, check, children_of, free_ports, 
 pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
-PAGES = ("cluster.md", "disaster-recovery.md", "tls.md", "auth.md", "multi-tenancy.md", "backup.md",
-         "restore.md", "migration.md")
+PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "reference/auth.md", "reference/multi-tenancy.md", "backup.md",
+         "reference/restore.md", "migration.md")
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 
 
@@ -160,7 +160,7 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     return [x for x in found if x[1]]
 
 
-@pytest.mark.parametrize("pages", [PAGES, ("witness.md",)], ids=["manual", "witness"])
+@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",)], ids=["manual", "witness"])
 def test_procedures(options, pages):
     found = sections(pages)
     check(found, "the pages have nothing to run")

@@ -1,4 +1,4 @@
-"""Members check whose cluster it is before they join, recruit, force or bootstrap (doc/fault-model.md).
+"""Members check whose cluster it is before they join, recruit, force or bootstrap (doc/reference/fault-model.md).
 
 test/cluster/ownership.py
 """

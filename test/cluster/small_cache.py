@@ -327,7 +327,7 @@ class Torture:
 
 
 def is_of_clients(page: bytes, number: int) -> bool:
-    """Does the page have keys or values of clients (doc/formats/pages.md)?  Perhaps nothing was ever written there."""
+    """Does the page have keys or values of clients (doc/internals/formats/pages.md)?  Perhaps nothing was ever written there."""
     kind = int.from_bytes(page[4:6], "little") if int.from_bytes(page[8:16], "little") == number else 0
     return kind == OVERFLOW or (kind == LEAF and b"cluster-version" not in page)
 

@@ -1,4 +1,4 @@
-"""A refusal lasts as long as its evidence, and a request is met exactly (doc/starting.md).
+"""A refusal lasts as long as its evidence, and a request is met exactly (doc/reference/starting.md).
 
 test/cluster/starting.py
 """

@@ -1,7 +1,7 @@
 """Differential test: whenever Go finds certificates or a key in a PEM file, rusd finds the same ones.
 
 tls_pem.c and tls_pem.go read lines of a kind and paths, separated by tabs.  For each, they print "error" and a
-message, or "ok" and the digests of what they loaded.  doc/tls.md lists the differences that are allowed here.
+message, or "ok" and the digests of what they loaded.  doc/reference/tls.md lists the differences that are allowed here.
 
 test/cluster/tls_pem.py
 """

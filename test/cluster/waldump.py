@@ -1,4 +1,4 @@
-"""rusd_waldump on a running node, on a stopped one, and on logs that this test writes (doc/formats/wal.md).
+"""rusd_waldump on a running node, on a stopped one, and on logs that this test writes (doc/internals/formats/wal.md).
 
 test/cluster/waldump.py
 """

@@ -1,6 +1,6 @@
 """Random conversations in the format of README.md: what clients may ask, right or wrong, one class for each kind.
 
-What rusd does otherwise by intent (D1 and so on in doc/differences.md) is never asked; a comment says where.  Nobody knows beforehand which revision
+What rusd does otherwise by intent (D1 and so on in doc/reference/differences.md) is never asked; a comment says where.  Nobody knows beforehand which revision
 the server will be at, so $now and $compacted stand for those that its answers name.
 
 test/conformance/talks.py

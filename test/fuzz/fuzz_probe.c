@@ -1,6 +1,6 @@
 /*
  * fuzz_probe.c
- *	  Any bytes as the request and as the response of a probe (doc/formats/probe.md).
+ *	  Any bytes as the request and as the response of a probe (doc/internals/formats/probe.md).
  *
  * What is accepted survives its encoding.
  *

@@ -11,7 +11,7 @@
 
 #include "one_file.h"
 
-/* The layout of doc/formats/timeline.md. */
+/* The layout of doc/internals/formats/timeline.md. */
 #define HEADER_BYTES 88
 #define EXTENT_AT 16
 #define SPANS_AT (HEADER_BYTES + TIMELINE_DELETES * (sizeof(LargeDelete) + 8))

@@ -1,4 +1,4 @@
-"""Cases that execute the chart's procedures in doc/credentials.md.
+"""Cases that execute the chart's procedures in doc/reference/credentials.md.
 
 test/kubernetes/rotation.py
 """

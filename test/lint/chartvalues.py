@@ -1,4 +1,4 @@
-"""Renders doc/helm-values.md for make-docs.
+"""Renders doc/reference/helm-values.md for make-docs.
 
 The chart's schema gives the values and their types.  Defaults and descriptions come from values.yaml,
 so that "helm show values" and the manual have the same text.
@@ -20,8 +20,8 @@ HEAD = """# Helm chart values
 
 Generated from `values.schema.json` and `values.yaml` in `contrib/helm` by `make docs`; do not edit.
 
-[Kubernetes](kubernetes.md#helm) explains how to install and operate the chart. In the names of its
-objects, NAME stands for `fullnameOverride` or its default.
+[Kubernetes](../kubernetes.md#helm) explains how to install and operate the chart. In the names of
+its objects, NAME stands for `fullnameOverride` or its default.
 """
 Schema = dict[str, Any]
 
@@ -36,7 +36,7 @@ def comments(node: yaml.MappingNode, lines: list[str], prefix: str = "") -> Iter
 
 
 def markdown(text: str) -> str:
-    text = re.sub(r"doc/([\w-]+\.md)(#[\w-]+)?", r"[\1](\1\2)", text)
+    text = re.sub(r"doc/((?:reference/)?([\w-]+\.md))(#[\w-]+)?", r"[\2](../\1\3)", text).replace("](../reference/", "](")
     return re.sub(r"([*|])", r"\\\1", text)
 
 

@@ -60,7 +60,7 @@ print_errors(void)
 		   "edit.\n");
 	printf(
 		"\nAfter a timeout, leader change or lost connection, the outcome of a write is unknown\n"
-		"(see [Durability](cluster.md#durability)).\n");
+		"(see [Durability](../cluster.md#durability)).\n");
 	print_errors_between((Status) 1, RUSD_TOO_MANY_REQUESTS, "Declared by etcd");
 	print_errors_between(RUSD_TOO_MANY_REQUESTS, RUSD_AGAIN, "Other server and gRPC errors");
 	print_errors_between(RUSD_AGAIN, RUSD_LEVEL_TOO_LOW, "Internal errors");

@@ -36,15 +36,15 @@ def test_everyday():
 
 
 def test_separate_parts_leave_other_figures(tmp_path):
-    (tmp_path / "doc").mkdir()
+    (tmp_path / "doc/reference").mkdir(parents=True)
     other = "<!-- begin distant -->\nkept\n<!-- end distant -->\n"
-    (tmp_path / "doc/benchmarks.md").write_text(other + "".join("<!-- begin {0} -->stale<!-- end {0} -->\n".format(name) for name in ("everyday", "idle-connections")))
+    (tmp_path / "doc/reference/benchmarks.md").write_text(other + "".join("<!-- begin {0} -->stale<!-- end {0} -->\n".format(name) for name in ("everyday", "idle-connections")))
     (tmp_path / "README").write_text("Measured against etcd:\n\n* Everyday\n  stale\n* kept\n* too\n\nRest\n")
     results = {"setup": {"Date": "2027-01-02", "CPU": "a CPU", "Kernel": "Linux", "rusd": "1.0"},
                "parts": {"everyday": [("Load: " + column, 1, 2) for column in ("CPU time (µs)", "p99 (ms)", "Memory (MB)")],
                          "idle-connections": [("8 idle: get: " + column, *values) for column, *values in (("without", 2, 4), ("with", 6, 5), ("growth", 3, 1.2))]}}
     files = json.loads(evaluated("json.dumps(page.render_only(%r, page.Path(%r), %r))" % (results, str(tmp_path), list(results["parts"]))))
-    page, readme = files["doc/benchmarks.md"], files["README"]
+    page, readme = files["doc/reference/benchmarks.md"], files["README"]
     assert page.startswith(other) and "stale" not in page + readme
     assert "| Get | 2.00/4.00 | **6.00**/5.00 | 3.0/1.2 |\n\nMeasured separately on 2027-01-02: a CPU; Linux; rusd 1.0.\n" in page
     assert readme.endswith("0.50 times its memory.\n* kept\n* too\n\nRest\n")

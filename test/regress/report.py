@@ -1,6 +1,6 @@
 """rusdctl report: a page that a browser shows without an error or a request, and in which names of clients stay text.
 
-The members begin with figures of the last day, made here by the page of their format (doc/formats/figures.md).
+The members begin with figures of the last day, made here by the page of their format (doc/internals/formats/figures.md).
 
 test/regress/report.py
 """

@@ -15,7 +15,7 @@ from stored import HERE
 
 def flags() -> Iterator[str]:
     """From the table that make lint holds to what the server takes."""
-    with open(os.path.join(HERE, "..", "..", "doc", "parameters.md")) as page:
+    with open(os.path.join(HERE, "..", "..", "doc", "reference", "parameters.md")) as page:
         for name, kind, default, status, text in re.findall(r"^\| `([\w.-]+)` \| (\S+) \| (.*?) \| (.*?) \| (.*) \|$", page.read(), re.M):
             yield "rusd --%s: takes %s" % (name, kind)
             yield "rusd --%s: default %s" % (name, default.strip("`"))

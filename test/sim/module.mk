@@ -1,6 +1,6 @@
 # Simulations; one seed repeats a run.
 #
-#	make check-sim                  SEEDS=2000 FIRST=1: clusters of the node's real parts (doc/simulator.md)
+#	make check-sim                  SEEDS=2000 FIRST=1: clusters of the node's real parts (doc/internals/simulator.md)
 #	make check-sim FAULT=name       the same with a mistake switched in (src/include/base/port/faultlist.h)
 #	make check-sim-disasters        SEEDS=500 FIRST=1: corruption, lost volumes, restores, forced clusters
 #	make check-sim-repairs          SEEDS=40 FIRST=1: corruption that members must repair by themselves
@@ -23,7 +23,7 @@ SIM_OBJS := $(addprefix $(BUILD)/,$(patsubst %.c,%.o,$(wildcard src/backend/repl
 $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/test/sim/simdisk.o $(SIM_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS)
 
-# ---- whole clusters: doc/simulator.md ----
+# ---- whole clusters: doc/internals/simulator.md ----
 SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o observe.o client.o workload.o chaos.o model.o \
 	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o \
 	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o liveness.o stream.o watchers.o)

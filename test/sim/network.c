@@ -78,7 +78,7 @@ network_add_witness(World *world, uint64_t salt)
 
 /*
  * A leader that holds the witness's vote needs no further response to remove its peer.  One member with
- * a witness tolerates no failure (doc/witness.md), so the record returns, as after a remount.  Any other
+ * a witness tolerates no failure (doc/reference/witness.md), so the record returns, as after a remount.  Any other
  * leader must refuse that removal, and gets no help.
  */
 void
@@ -258,7 +258,7 @@ witness_take(World *world, SimParcel *parcel)
 	bool is_racing = question.kind == MESSAGE_PRE_VOTE &&
 					 (world->liveness.isolated >> number_of_member(world, question.from) & 1) != 0;
 
-	/* A member that is alone with its witness stands still without it, as doc/witness.md says. */
+	/* A member that is alone with its witness stands still without it, as doc/reference/witness.md says. */
 	if (world->now >= witness->lost_at && model_count_members(world->history, MODEL_VOTER) > 1)
 	{
 		witness->lost_at = UINT64_MAX;

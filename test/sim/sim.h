@@ -2,7 +2,7 @@
  * sim.h
  *	  A cluster in one thread: the node's real parts on simulated disks, clocks and network.
  *
- * doc/simulator.md tells the whole.  Everything that happens follows from the seed: there is one
+ * doc/internals/simulator.md tells the whole.  Everything that happens follows from the seed: there is one
  * queue of events in virtual time, and every choice is drawn from one of the world's generators.
  * No wall clock, no address and no iteration over anything unordered decides.
  *

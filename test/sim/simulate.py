@@ -1,4 +1,4 @@
-"""Runs the simulators (doc/simulator.md).  FAULT=name switches a mutation in.
+"""Runs the simulators (doc/internals/simulator.md).  FAULT=name switches a mutation in.
 
 test/sim/simulate.py
 """

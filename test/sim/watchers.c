@@ -15,7 +15,7 @@
 #include "sim.h"
 
 #define ELECTION_NS SIM_SECOND
-/* The bounds of doc/fault-model.md. */
+/* The bounds of doc/reference/fault-model.md. */
 #define SILENCE_MAX_NS (17 * ELECTION_NS)
 #define LOSER_MAX_NS (8 * ELECTION_NS)
 #define PAUSE_NS (2 * ELECTION_NS)

@@ -41,7 +41,7 @@ typedef struct LogRecord
 	bool is_committed; /* this log proves that the record is committed */
 } LogRecord;
 
-/* ==== records as text and as JSON (doc/waldump.md) ==== */
+/* ==== records as text and as JSON (doc/reference/waldump.md) ==== */
 
 /* ---- the log as a whole ---- */
 

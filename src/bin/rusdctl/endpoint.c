@@ -138,7 +138,7 @@ close_members(MemberLink *members, size_t count)
 /*
  * In the formats simple, fields and json the output is the same as etcdctl's.  The table is the
  * same only if this program was called as etcdctl.  Otherwise the table is made for people: it
- * shows who leads, who lags by how much, and who is ill.  doc/rusdctl.md explains each state.
+ * shows who leads, who lags by how much, and who is ill.  doc/reference/rusdctl.md explains each state.
  */
 
 static uint64_t

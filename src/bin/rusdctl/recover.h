@@ -243,7 +243,7 @@ extern void check_stale_values(Plan *plan);
 /* ==== recoversaved.c ==== */
 
 /*
- * The saved source (doc/formats/saved-source.md).  A process has at most one, which stays open until
+ * The saved source (doc/internals/formats/saved-source.md).  A process has at most one, which stays open until
  * saved_finish().  If the program fails meanwhile, its last words name the file.
  */
 

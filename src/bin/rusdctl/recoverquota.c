@@ -17,7 +17,7 @@
 #define MODEL_PAGE_BYTES 8192
 #define MODEL_PUT_BYTES 24
 #define MODEL_INDEX_DIVISOR 32
-/* One client can use at most about this part of the quota beyond it (doc/compaction.md#reserve). */
+/* One client can use at most about this part of the quota beyond it (doc/reference/compaction.md#reserve). */
 #define RESERVE_DIVISOR 8
 #define SAMPLED_KEYS 16
 

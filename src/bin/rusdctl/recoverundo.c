@@ -1,6 +1,6 @@
 /*
  * recoverundo.c
- *	  The undo file of rusdctl recover (doc/formats/undo.md).
+ *	  The undo file of rusdctl recover (doc/internals/formats/undo.md).
  *
  * src/bin/rusdctl/recoverundo.c
  */

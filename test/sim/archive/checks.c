@@ -219,7 +219,7 @@ check_election(const Site *site)
 {
 	uint64_t own = site->cluster.history.id;
 
-	/* The limit "a member with other flags" of doc/fault-model.md: it campaigns. */
+	/* The limit "a member with other flags" of doc/reference/fault-model.md: it campaigns. */
 	if (site->leader->mistake != MISTAKE_NONE)
 		world.histories[own].escaped_ns = world.now_ns;
 	if (world.has_lost || world.weather != BUCKET_GOOD ||

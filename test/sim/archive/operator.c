@@ -201,7 +201,7 @@ revert_volumes(Site *site)
 	History *history = &world.histories[site->cluster.history.id];
 	bool returns = copied_cluster.history.id == site->cluster.history.id;
 
-	/* A member without an archived part cannot tell a rollback from joining (doc/fault-model.md). */
+	/* A member without an archived part cannot tell a rollback from joining (doc/reference/fault-model.md). */
 	for (uint32_t i = 0; i < site->cluster.size && !returns; i++)
 		if (!site->members[i].volume.has_sent_part)
 			return;

@@ -204,7 +204,7 @@ directory_has_backup(const char *directory)
 	return false;
 }
 
-/* The limit "parts without a backup" of doc/fault-model.md: no restore reaches their entries. */
+/* The limit "parts without a backup" of doc/reference/fault-model.md: no restore reaches their entries. */
 static bool
 has_stranded_parts(void)
 {
@@ -224,7 +224,7 @@ has_stranded_parts(void)
 	return false;
 }
 
-/* The limit "the seed's record" of doc/fault-model.md: the others join without it. */
+/* The limit "the seed's record" of doc/reference/fault-model.md: the others join without it. */
 static bool
 lacks_seed_record(uint64_t id)
 {

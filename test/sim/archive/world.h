@@ -1,6 +1,6 @@
 /*
  * world.h
- *	  The state of the archive simulation (doc/simulator.md).
+ *	  The state of the archive simulation (doc/internals/simulator.md).
  *
  * test/sim/archive/world.h
  */

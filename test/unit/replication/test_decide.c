@@ -2,7 +2,7 @@
  * test_decide.c
  *	  start_decide() on all combinations of the facts that each mode uses, for up to three members.
  *
- * Safety: an irreversible action obeys doc/fault-model.md.  Progress: an operator who follows the
+ * Safety: an irreversible action obeys doc/reference/fault-model.md.  Progress: an operator who follows the
  * advice, or waits if there is none, ends each state, and reaches a start.
  *
  * test/unit/replication/test_decide.c
@@ -381,7 +381,7 @@ messages_keep_their_advice_and_row(void **state)
 		assert_non_null(strstr(text, advice[reason]));
 		assert_null(strstr(text, "delete"));
 		start_explain(reason, name, name, name, text);
-		assert_non_null(strstr(text, " (doc/starting.md#"));
+		assert_non_null(strstr(text, " (doc/reference/starting.md#"));
 		assert_int_equal(text[strlen(text) - 1], ')');
 	}
 }

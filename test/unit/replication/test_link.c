@@ -189,7 +189,7 @@ any_frame_survives_the_compact_form(void **state)
 	}
 }
 
-/* The example of doc/formats/peer.md. */
+/* The example of doc/internals/formats/peer.md. */
 static void
 compact_form_is_stable(void **state)
 {

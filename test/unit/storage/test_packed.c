@@ -107,7 +107,7 @@ assert_cell(Fixture *fixture, TreeRoot root, uint32_t position, const char *byte
 #define ASSERT_CELL(tree, position, bytes)                                                         \
 	assert_cell(fixture, fixture->store->tree.root, position, bytes, sizeof(bytes) - 1)
 
-/* The bytes follow from doc/formats/pages.md. */
+/* The bytes follow from doc/internals/formats/pages.md. */
 static void
 cells_have_the_documented_bytes(void **state)
 {

@@ -109,7 +109,7 @@ test_long_keys(void **state)
 	fixture_destroy(fixture);
 }
 
-/* doc/formats/pages.md: what entries leave in the tree is a disk format. */
+/* doc/internals/formats/pages.md: what entries leave in the tree is a disk format. */
 static void
 test_names_on_disk(void **state)
 {

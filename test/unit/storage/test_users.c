@@ -583,7 +583,7 @@ damaged_records_are_told(void **state)
 	fixture_destroy(fixture);
 }
 
-/* What entries leave in the tree, as doc/formats/pages.md has it.  Octal, little-endian. */
+/* What entries leave in the tree, as doc/internals/formats/pages.md has it.  Octal, little-endian. */
 typedef struct Stored
 {
 	const char *name;

@@ -1,6 +1,6 @@
 /*
  * budgets.c
- *	  The Admin methods that set, remove and list budgets (doc/multi-tenancy.md).
+ *	  The Admin methods that set, remove and list budgets (doc/reference/multi-tenancy.md).
  *
  * src/backend/api/views/budgets.c
  */

@@ -277,7 +277,7 @@ typedef struct Orphans
 } Orphans;
 
 /*
- * The numbers of a cell show its tree (doc/formats/pages.md).  A packed system record has those of
+ * The numbers of a cell show its tree (doc/internals/formats/pages.md).  A packed system record has those of
  * revision 0, which no version has.  Detached subtrees sort first.
  */
 static TreeKind

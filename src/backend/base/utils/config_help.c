@@ -1,6 +1,6 @@
 /*
  * config_help.c
- *	  Prints --help, --version, the usage line, and the text of doc/parameters.md.
+ *	  Prints --help, --version, the usage line, and the text of doc/reference/parameters.md.
  *
  * Runs in the postmaster, before any fork.
  *

@@ -251,11 +251,11 @@ danger_of_disk(int directory)
 			return is_in_place ? NULL
 							   : "WAL and data files were created with copy-on-write: on a full "
 								 "disk the node stops and cannot restart; copy the directory "
-								 "(doc/hardware.md, Copy-on-write file systems)";
+								 "(doc/reference/hardware.md, Copy-on-write file systems)";
 		case ZFS_MAGIC:
 		case BCACHEFS_MAGIC:
 			return "this is a copy-on-write file system: when it is full the node stops and cannot "
-				   "restart; reserve space (doc/hardware.md, Copy-on-write file systems)";
+				   "restart; reserve space (doc/reference/hardware.md, Copy-on-write file systems)";
 		case OVERLAYFS_SUPER_MAGIC:
 			return "the data directory is not on a volume: it will be lost when the container is "
 				   "removed";

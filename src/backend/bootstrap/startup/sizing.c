@@ -64,7 +64,7 @@
  */
 #define PROCESSES_SPARE 32
 
-/* The memory budget of doc/memory.md: typical costs under load, including kernel memory. */
+/* The memory budget of doc/reference/memory.md: typical costs under load, including kernel memory. */
 typedef struct MemoryCosts
 {
 	uint64_t node;       /* auxiliary processes, peer links, small shared regions */

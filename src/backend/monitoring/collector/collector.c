@@ -31,7 +31,7 @@
 
 /*
  * Nothing depends on this file, so it is never synced, and a power failure may lose some minutes.
- * doc/formats/figures.md describes the format.
+ * doc/internals/formats/figures.md describes the format.
  */
 
 #define MAGIC "rusd figures 1\n"

@@ -61,7 +61,7 @@ report_blocking_floor(const Consensus *c)
 	else if (condition_raise(own, CONDITION_REPAIR_NO_QUORUM, CONDITION_NO_DETAIL))
 		log_warn(
 			"no leader can be elected while a member repairs its WAL: start all other members, "
-			"or see doc/repair.md",
+			"or see doc/reference/repair.md",
 			LOG_ID("repairing-member-id", member));
 }
 

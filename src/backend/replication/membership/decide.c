@@ -325,6 +325,6 @@ start_explain(StartReason reason, const char *member, const char *seed, const ch
 		used += strlen(text + used);
 		at += strcspn(at, ">");
 	}
-	(void) snprintf(text + used, START_TEXT_BYTES - used, " (doc/starting.md#%s)",
+	(void) snprintf(text + used, START_TEXT_BYTES - used, " (doc/reference/starting.md#%s)",
 					start_reasons[reason].row);
 }

@@ -5,7 +5,7 @@
  * A leaf or inner page has a header, slots that grow up, unused bytes, and cells that grow down
  * from the end.  All keys of a page begin with the same bytes, its prefix.  A slot has the place of
  * a cell and the four bytes of its key that follow the prefix.  So a search reads the slots, and a
- * cell only where those four bytes are equal.  doc/formats/pages.md describes all of it.
+ * cell only where those four bytes are equal.  doc/internals/formats/pages.md describes all of it.
  *
  * src/backend/storage/btree/btree_int.h
  */

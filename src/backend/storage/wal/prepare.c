@@ -10,7 +10,7 @@
  *
  * For a new segment it prefers a file that was prepared before the last start and never used.  The
  * second choice is the file of a segment that is no longer needed.  If there is none either, it
- * makes a new file and fills it with zeros (doc/design.md).
+ * makes a new file and fills it with zeros (doc/internals/design.md).
  *
  * src/backend/storage/wal/prepare.c
  */

@@ -4,7 +4,7 @@
  *
  * Like PostgreSQL's xlogreader.c, it validates and decodes, and leaves the meaning of the records to
  * its caller.  It checks three layers: segment headers, the checksum chain of the batches, and the
- * sequence of the entries (doc/formats/wal.md).
+ * sequence of the entries (doc/internals/formats/wal.md).
  *
  * A bad batch is corrupt if there is proof that it was flushed, and otherwise a torn write [wal-7].
  * There are three proofs: a later batch records a flush beyond it; a later segment was opened, which

@@ -2,7 +2,7 @@
  * catalog.h
  *	  The histories and markers at the top level of an archive.  Shared with rusdctl.
  *
- * doc/formats/archive.md describes the layout.  If a function fails, the storage's message says why.
+ * doc/internals/formats/archive.md describes the layout.  If a function fails, the storage's message says why.
  *
  * src/include/backup/catalog/catalog.h
  */

@@ -3,7 +3,7 @@
  *	  A node's statistics for the last week, with one record per hour.
  *
  * The collector writes the records in shared memory, and saves them in FIGURES_FILE
- * (doc/formats/figures.md).  Backends read them for admin requests.
+ * (doc/internals/formats/figures.md).  Backends read them for admin requests.
  *
  * src/include/base/activity/figures.h
  */

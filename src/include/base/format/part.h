@@ -4,7 +4,7 @@
  *
  * Its bytes depend only on the entries and the cluster, so every member produces an identical file.
  * The header is followed by records as in a WAL batch: WalRecordHeader, payload, padding to 8
- * bytes.  doc/formats/archive.md describes the format.
+ * bytes.  doc/internals/formats/archive.md describes the format.
  *
  * src/include/base/format/part.h
  */

@@ -1,6 +1,6 @@
 /*
  * walformat.h
- *	  The bytes of the log: segment header, batch header and record header.  doc/formats/wal.md
+ *	  The bytes of the log: segment header, batch header and record header.  doc/internals/formats/wal.md
  *	  describes the whole format.
  *
  * The log is a stream of bytes that only grows.  Segment s begins at position s * segment_bytes.

@@ -16,7 +16,7 @@
  *
  * Essential processes have no socket and sleep in a futex.  Backends sleep in ppoll() with their
  * socket, and SIGURG wakes them.  That signal is blocked at all other times.  Since a signal can
- * wake them, no process needs a descriptor for each other process (doc/design.md).
+ * wake them, no process needs a descriptor for each other process (doc/internals/design.md).
  *
  * Backends can write the page with the latches.  A hostile one can wake anybody without cause, or
  * make wakes get lost.  So every essential process sleeps only for a limited time, a tick, and then

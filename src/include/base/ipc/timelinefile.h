@@ -2,7 +2,7 @@
  * timelinefile.h
  *	  The file that carries the timeline (ipc/timeline.h) across restarts.
  *
- * The applier reads it once, and the collector writes it.  doc/formats/timeline.md has the format.
+ * The applier reads it once, and the collector writes it.  doc/internals/formats/timeline.md has the format.
  *
  * src/include/base/ipc/timelinefile.h
  */

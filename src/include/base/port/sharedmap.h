@@ -11,7 +11,7 @@
 
 /*
  * Like mmap() with MAP_SHARED.  A host may give huge pages to all shared memory.  One access, even a
- * read, would then allocate 2 MiB, and a part of that cannot be released safely (doc/design.md).
+ * read, would then allocate 2 MiB, and a part of that cannot be released safely (doc/internals/design.md).
  */
 static inline void *
 shared_map(void *at, size_t bytes, int protection, int flags, int file, off_t offset)

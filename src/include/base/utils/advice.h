@@ -3,7 +3,7 @@
  *	  Advice that several messages share.
  *
  * A directory may hold the last copy of a write, so a message never tells the operator to delete
- * one (doc/fault-model.md).  It names the command that keeps the data instead.
+ * one (doc/reference/fault-model.md).  It names the command that keeps the data instead.
  *
  * src/include/base/utils/advice.h
  */

@@ -2,7 +2,7 @@
  * config.h
  *	  The parameters of the server.
  *
- * configlist.h is the one list of them.  The flags, the variables, --help and doc/parameters.md are
+ * configlist.h is the one list of them.  The flags, the variables, --help and doc/reference/parameters.md are
  * made from it.
  *
  * src/include/base/utils/config.h
@@ -98,7 +98,7 @@ extern bool config_is_set(const char *flag);
 /* Is the word in the list?  `list` has words that are separated by commas. */
 extern bool config_list_has(const char *list, const char *word, size_t length);
 
-/* Print the table of doc/parameters.md, and the text of --help, to standard output. */
+/* Print the table of doc/reference/parameters.md, and the text of --help, to standard output. */
 extern void config_print_markdown(void);
 extern void config_print_help(void);
 

@@ -91,7 +91,7 @@ RUSD_PARAM_TEXT(feature_gates, "feature-gates", GATES, "", "", HONOURED, FIXED, 
 RUSD_PARAM_SECTION("Clustering", false, false)
 RUSD_PARAM_TEXT(initial_advertise_peer_urls, "initial-advertise-peer-urls", URLS, "http://localhost:2380", "", HONOURED, FIXED, "Peer URLs advertised to other members. After bootstrap, they supplement those in the member list.", "")
 RUSD_PARAM_TEXT(initial_cluster, "initial-cluster", STRING, "", "", HONOURED, FIXED, "Initial members as name=url,...; empty: only this member. After bootstrap, these are fallback peer addresses.", "")
-RUSD_PARAM_TEXT(initial_cluster_state, "initial-cluster-state", ENUM, "new", "new|existing|auto", HONOURED, FIXED, "What a member without data does. new: bootstrap a cluster. existing: join one. auto: ask the other members which applies, and rejoin after data loss (doc/membership.md).", "")
+RUSD_PARAM_TEXT(initial_cluster_state, "initial-cluster-state", ENUM, "new", "new|existing|auto", HONOURED, FIXED, "What a member without data does. new: bootstrap a cluster. existing: join one. auto: ask the other members which applies, and rejoin after data loss (doc/reference/membership.md).", "")
 RUSD_PARAM_TEXT(members_file, "members-file", STRING, "", "", HONOURED, FIXED, "File that lists the voters, one name=url per line, instead of --initial-cluster. Editing it resizes the cluster. Requires --initial-cluster-state=auto. Not in etcd.", "")
 RUSD_PARAM_INT(shutdown_quorum_wait, "shutdown-quorum-wait", DURATION, 0, 0, 24 * PARAM_HOUR, HONOURED, FIXED, "How long a member may keep serving after SIGTERM while its exit would cost the quorum; 0: no wait. Not in etcd.", "")
 RUSD_PARAM_BOOL(allow_bootstrap, "allow-bootstrap", true, HONOURED, FIXED, "Whether a member without data may start an empty cluster. Set it to false once the cluster exists. Not in etcd.", "")
@@ -212,17 +212,17 @@ RUSD_PARAM_INT(wal_keep_size, "wal-keep-size", SIZE, PARAM_GIB, 0, INT64_MAX, HO
 RUSD_PARAM_INT(checkpoint_interval, "checkpoint-interval", DURATION, 60 * PARAM_SECOND, 100 * PARAM_MILLISECOND, 24 * PARAM_HOUR, HONOURED, FIXED, "Maximum time between checkpoints.", "")
 RUSD_PARAM_TEXT(quota_mode, "quota-mode", WORD, "serve", "serve|etcd", HONOURED, FIXED, "Behavior when the quota or disk is full. serve: existing keys remain writable, history is compacted, and the alarm clears automatically. etcd: writes are rejected until the alarm is disarmed.", "")
 RUSD_PARAM_INT(quota_history, "quota-history", DURATION, 10 * PARAM_MINUTE, 0, INT64_MAX, HONOURED, FIXED, "History retained when --quota-mode=serve compacts because the quota is nearly exhausted.", "")
-RUSD_PARAM_BOOL(value_compression, "value-compression", true, HONOURED, FIXED, "Compress new values in this member's data file with zstd (doc/storage.md). --quota-mode=etcd also disables this.", "")
+RUSD_PARAM_BOOL(value_compression, "value-compression", true, HONOURED, FIXED, "Compress new values in this member's data file with zstd (doc/internals/storage.md). --quota-mode=etcd also disables this.", "")
 RUSD_PARAM_INT(leader_stall_timeout, "leader-stall-timeout", DURATION, 0, 0, PARAM_HOUR, HONOURED, FIXED, "How long WAL flushes, apply or page reads may stall before the leader transfers leadership; 0: two election timeouts.", "")
 RUSD_PARAM_INT(level_delay, "level-delay", DURATION, PARAM_HOUR, 0, INT64_MAX, HONOURED, FIXED, "How long all members must stay connected after an upgrade before new features are enabled. Rollback is possible until then.", "")
 RUSD_PARAM_BOOL(take_over_etcd, "take-over-etcd", false, HONOURED, FIXED, "If the data directory belongs to etcd, convert it in place, together with the other members (doc/migration.md). Otherwise it has no effect.", "")
 RUSD_PARAM_BOOL(sandbox, "sandbox", true, HONOURED, FIXED, "Confine processes that parse network input with seccomp and Landlock (doc/security.md).", "")
-RUSD_PARAM_BOOL(corrupt_mend, "corrupt-mend", true, HONOURED, FIXED, "Repair this member from its peers if its WAL or data file is corrupt, or if a corruption check finds that it differs from the majority (doc/repair.md).", "")
-RUSD_PARAM_INT(scrub_interval, "scrub-interval", DURATION, 24 * PARAM_HOUR, 0, 365 * 24 * PARAM_HOUR, HONOURED, FIXED, "Time over which the data file and the WAL are read from disk and verified in the background (doc/repair.md); 0: disabled.", "")
+RUSD_PARAM_BOOL(corrupt_mend, "corrupt-mend", true, HONOURED, FIXED, "Repair this member from its peers if its WAL or data file is corrupt, or if a corruption check finds that it differs from the majority (doc/reference/repair.md).", "")
+RUSD_PARAM_INT(scrub_interval, "scrub-interval", DURATION, 24 * PARAM_HOUR, 0, 365 * 24 * PARAM_HOUR, HONOURED, FIXED, "Time over which the data file and the WAL are read from disk and verified in the background (doc/reference/repair.md); 0: disabled.", "")
 RUSD_PARAM_INT(repair_count_reset, "repair-count-reset", INT, 0, 0, INT64_MAX, HONOURED, FIXED, "Unix time up to which automatic corruption repairs do not count toward the limit of 3 in 24 hours. A member that stops at the limit logs the value to use.", "")
 RUSD_PARAM_BOOL(learner_serves, "learner-serves", false, HONOURED, FIXED, "Let a learner act as a read replica: it serves reads, watches and authentication, and rejects writes.", "")
-RUSD_PARAM_BOOL(fair_scheduling, "fair-scheduling", true, HONOURED, FIXED, "Share writes and CPU time fairly between users (doc/multi-tenancy.md). Limits set with rusdctl budget apply either way.", "")
-RUSD_PARAM_INT(log_lock_waits, "log-lock-waits", DURATION, 0, 0, INT64_MAX, HONOURED, RELOAD, "Log waits for a lock or election that last longer than this, with the holder (doc/locks.md); 0: disabled.", "")
+RUSD_PARAM_BOOL(fair_scheduling, "fair-scheduling", true, HONOURED, FIXED, "Share writes and CPU time fairly between users (doc/reference/multi-tenancy.md). Limits set with rusdctl budget apply either way.", "")
+RUSD_PARAM_INT(log_lock_waits, "log-lock-waits", DURATION, 0, 0, INT64_MAX, HONOURED, RELOAD, "Log waits for a lock or election that last longer than this, with the holder (doc/reference/locks.md); 0: disabled.", "")
 RUSD_PARAM_INT(backend_memory, "backend-memory", SIZE, 256 * PARAM_MIB, PARAM_MIB, PARAM_TIB, HONOURED, FIXED, "Total request memory for all connections. If unset, it is adapted to the memory limit and --max-request-bytes.", "")
 RUSD_PARAM_INT(max_connections, "max-connections", UINT, 10000, 1, 65536, HONOURED, FIXED, "Maximum number of client connections. If unset, it is lowered to fit the memory limit.", "")
 RUSD_PARAM_INT(max_dedicated_backends, "max-dedicated-backends", INT, -1, -1, 65536, HONOURED, FIXED, "Lasting client connections that get a process of their own; the rest share pooled backends. -1 derives it from the memory and CPU limits, and the value of --max-connections disables the pool.", "")
@@ -248,7 +248,7 @@ RUSD_PARAM_INT(snap_db_interval, "snap-db-interval", DURATION, 0, 0, 24 * PARAM_
 
 /* ---- Audit log ---- */
 RUSD_PARAM_SECTION("Audit log", true, true)
-RUSD_PARAM_TEXT(audit_log, "audit-log", STRING, "", "", HONOURED, FIXED, "Audit log file (doc/audit.md); empty: disabled.", "")
+RUSD_PARAM_TEXT(audit_log, "audit-log", STRING, "", "", HONOURED, FIXED, "Audit log file (doc/reference/audit.md); empty: disabled.", "")
 RUSD_PARAM_TEXT(audit_log_kinds, "audit-log-kinds", STRINGS, "write,auth,admin", "", HONOURED, FIXED, "Request classes to audit: read, write (keys), auth (users, roles, logins), admin (members, compactions).", "")
 RUSD_PARAM_TEXT(audit_log_users, "audit-log-users", STRINGS, "", "", HONOURED, FIXED, "Users to audit; empty: all.", "")
 RUSD_PARAM_TEXT(audit_log_prefixes, "audit-log-prefixes", STRINGS, "", "", HONOURED, FIXED, "Key prefixes to audit; empty: all keys.", "")
@@ -257,7 +257,7 @@ RUSD_PARAM_TEXT(audit_log_rotation_config_json, "audit-log-rotation-config-json"
 
 /* ---- Other ---- */
 RUSD_PARAM_SECTION("Other", false, false)
-RUSD_PARAM_TEXT(config_file, "config-file", STRING, "", "", HONOURED, FIXED, "YAML or JSON configuration file; other flags and environment variables are then ignored, except security settings (doc/configuration.md).", "")
+RUSD_PARAM_TEXT(config_file, "config-file", STRING, "", "", HONOURED, FIXED, "YAML or JSON configuration file; other flags and environment variables are then ignored, except security settings (doc/reference/configuration.md).", "")
 RUSD_PARAM_BOOL(version, "version", false, HONOURED, FIXED, "Print versions and exit.", "")
 
 /* ---- Old names ---- */

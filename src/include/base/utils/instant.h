@@ -2,7 +2,7 @@
  * instant.h
  *	  The one parser for points in time that users give.  For server and tools.
  *
- * doc/time-formats.md lists the accepted forms.  A time without a zone is local time.
+ * doc/reference/time-formats.md lists the accepted forms.  A time without a zone is local time.
  *
  * src/include/base/utils/instant.h
  */

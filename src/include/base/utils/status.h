@@ -2,7 +2,7 @@
  * status.h
  *	  Every function that may fail returns a Status.  Its out-parameters are valid only on RUSD_OK.
  *
- * Errors are never propagated by exceptions or longjmp() (doc/design.md).
+ * Errors are never propagated by exceptions or longjmp() (doc/internals/design.md).
  *
  * src/include/base/utils/status.h
  */

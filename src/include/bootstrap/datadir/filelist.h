@@ -1,6 +1,6 @@
 /*
  * filelist.h
- *	  Every file of a data directory, relative to "member".  Generates doc/files.md.
+ *	  Every file of a data directory, relative to "member".  Generates doc/reference/files.md.
  *
  * RUSD_FILE(name, variable rest of the name, FileRole in classify.c, meaning, writer, lifetime)
  *

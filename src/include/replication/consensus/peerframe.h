@@ -107,7 +107,7 @@ extern void peer_frame_seal(void *head, uint32_t head_length, Bytes body);
 extern Status peer_frame_unseal(const uint8_t *bytes, size_t length);
 
 /*
- * The compact form (doc/formats/peer.md) is for frames up to this length.  The receiver copies them
+ * The compact form (doc/internals/formats/peer.md) is for frames up to this length.  The receiver copies them
  * once more, and a longer frame would shrink by less than 1%.
  */
 #define PEER_COMPACT_FRAME_MAX (16 * 1024)

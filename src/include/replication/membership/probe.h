@@ -2,7 +2,7 @@
  * probe.h
  *	  Probes: HTTP requests to the peer port that ask a member who it is, even if it has no data.
  *
- * doc/formats/probe.md describes the encoding.  replication/peer/probe.h sends a probe.
+ * doc/internals/formats/probe.md describes the encoding.  replication/peer/probe.h sends a probe.
  *
  * src/include/replication/membership/probe.h
  */

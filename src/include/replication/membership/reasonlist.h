@@ -2,7 +2,7 @@
  * reasonlist.h
  *	  Why a member starts or waits: START_REASON(symbol, row, action, condition, message, advice).
  *
- * "make docs" generates the tables of doc/starting.md from it.  <member>, <seed> and <detail> are
+ * "make docs" generates the tables of doc/reference/starting.md from it.  <member>, <seed> and <detail> are
  * placeholders.  There is deliberately no include guard.
  *
  * src/include/replication/membership/reasonlist.h

@@ -242,7 +242,7 @@ typedef struct EntryNeeds
 
 /*
  * Estimates what the applier needs for this proposal.  Returns RUSD_TOO_MANY_OPS if that is the work of
- * more operations than are allowed (doc/differences.md, D4).
+ * more operations than are allowed (doc/reference/differences.md, D4).
  */
 extern Status store_estimate(const Snapshot *snapshot, uint32_t kind, const uint8_t *payload,
 							 size_t length, const EntryLimits *limits, EntryNeeds *needs);

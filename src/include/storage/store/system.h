@@ -3,7 +3,7 @@
  *	  Records of the system tree: everything that is replicated but is no client's key.
  *
  * Each subject, such as leases or users, has tables of its own and leaves those of others alone.
- * doc/formats/pages.md lists the names of all tables.  The records of a table are sorted by the
+ * doc/internals/formats/pages.md lists the names of all tables.  The records of a table are sorted by the
  * bytes of their keys.  If a subject needs only one record, its table has a single record with an
  * empty key.
  *

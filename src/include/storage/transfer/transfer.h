@@ -4,7 +4,7 @@
  *
  * A snapshot consists of the pages that one root reaches, with their numbers, and the data of a
  * control record.  It is sent as a stream of bytes: a TransferHeader, a map of the pages, and the
- * pages in the order of their numbers, as they are on disk (doc/formats/transfer.md).  The stream
+ * pages in the order of their numbers, as they are on disk (doc/internals/formats/transfer.md).  The stream
  * is cut into chunks, and each chunk has its offset and a checksum.
  *
  * A published page never changes, so its number and birth identify it in every root.  A receiver

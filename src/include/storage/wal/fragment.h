@@ -1,6 +1,6 @@
 /*
  * fragment.h
- *	  Reassembles a batch that was too large for a segment (doc/formats/wal.md, Fragments).
+ *	  Reassembles a batch that was too large for a segment (doc/internals/formats/wal.md, Fragments).
  *
  * As with LevelDB's log records, a batch exists only once its last fragment has been read.
  *

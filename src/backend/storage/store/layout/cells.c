@@ -13,7 +13,7 @@
  *
  * A packed record is empty if it replaced nothing.  Otherwise it has the replaced version's flags
  * and place, and then that version.  Each place is stored as its distance from the previous one.
- * doc/formats/pages.md also describes the fixed layout of other cells.
+ * doc/internals/formats/pages.md also describes the fixed layout of other cells.
  *
  * src/backend/storage/store/layout/cells.c
  */

@@ -2,7 +2,7 @@
  * layout.h
  *	  The interface that hides how versions and history records are stored.
  *
- * The cluster's feature level selects the layout of new cells (doc/formats/pages.md):
+ * The cluster's feature level selects the layout of new cells (doc/internals/formats/pages.md):
  *
  *	unlinked  below level 6   The key index holds every version, and the history only keys.
  *	fixed     levels 6 to 12  The key index holds the newest version.  A history record holds the

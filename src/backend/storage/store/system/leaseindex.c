@@ -4,7 +4,7 @@
  *
  * A block is a cell of the system tree.  Its name ends in its fence: a position that is not above
  * its first entry, and above all entries of earlier blocks.  Each entry is encoded relative to the
- * previous one, and the first relative to the fence (doc/formats/pages.md).  A block may span many
+ * previous one, and the first relative to the fence (doc/internals/formats/pages.md).  A block may span many
  * leases, so even a lease's only key shares its prefix with a neighbour.
  *
  * A removal never changes a fence and never lengthens a block, so it splits no page.  Blocks are

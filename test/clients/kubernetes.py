@@ -97,11 +97,11 @@ def test_three_members(program: str, directory: str) -> None:
 
 
 def follow_recovery_page(plane: ControlPlane, top: Path) -> None:
-    """Runs the "bash" blocks of doc/reference/recover.md.  Like a kubelet, it runs the controller manager while its manifest exists.
+    """Runs the "bash" blocks of doc/undo.md.  Like a kubelet, it runs the controller manager while its manifest exists.
 
     Like the reader, it takes the revision from the output of rusdctl history, and repeats that command until the archive has the delete.
     """
-    page = Path(TOP, "doc/reference/recover.md").read_text().replace("/var/backups", str(top)).replace("/etc/kubernetes", str(top))
+    page = Path(TOP, "doc/undo.md").read_text().replace("/var/backups", str(top)).replace("/etc/kubernetes", str(top))
     manifest = Path(re.search(r"^mv (\S+)", page, re.M)[1])
     manifest.parent.mkdir()
     manifest.touch()

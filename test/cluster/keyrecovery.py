@@ -174,7 +174,7 @@ def test_manual(ctl, program, tmp_path):
     """test/clients/kubernetes.py runs the page's "bash" blocks."""
     def masked(text):
         return re.sub(r"cluster [0-9a-f]+,|\d{4}-\S+Z|unknown {13}|/\S+/rusd-recover\S+", "*", text)
-    page = Path(TOP, "doc/reference/recover.md").read_text().replace("/var/backups/archive", str(tmp_path))
+    page = Path(TOP, "doc/undo.md").read_text().replace("/var/backups/archive", str(tmp_path))
     steps = STEP.findall(page)
     assert sum(bool(expected) for _, expected in steps) == page.count("```text") > 0
     with archiving(ctl, program, tmp_path) as (store, _):

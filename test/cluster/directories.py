@@ -234,9 +234,9 @@ def test_copied_without_data(program: str) -> None:
 
 
 def test_changed_over(program: str) -> None:
-    """The command of doc/versions.md moves the data of an earlier version into the folder "member".  Where a disk is mounted at the directory, it
+    """The command of doc/reference/versions.md moves the data of an earlier version into the folder "member".  Where a disk is mounted at the directory, it
     changes nothing, and the disk is mounted at the folder instead."""
-    with open(os.path.join(TOP, "doc", "versions.md")) as page:
+    with open(os.path.join(TOP, "doc", "reference", "versions.md")) as page:
         command, = (line.strip() for line in page if line.startswith("    mkdir -m 700 DATA.new "))
     for has_disk in (False, True):
         with Guest(program) as server:

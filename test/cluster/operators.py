@@ -2,6 +2,8 @@
 
 A block marked "sh" is run by the shell, its exports count for those behind it; "sh node1 node2" is run on these machines, one after the other, each being
 NODE there: a command that begins with rusd starts the server.  <!-- test: kill node2 --> is what the text around it says has happened.
+<!-- test: wait --> waits until three members are ok.  "rusd FLAGS ..." starts or restarts a member with the last full command line that
+was given for NODE, and these flags added or changed.
 
 test/cluster/operators.py
 """
@@ -24,6 +26,8 @@ pytestmark = pytest.mark.slow
 PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "reference/auth.md", "reference/multi-tenancy.md", "backup.md",
          "reference/restore.md", "migration.md")
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
+SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
+WAIT = "```sh\nuntil [ $(rusdctl endpoint status --cluster -w table | grep -c ' ok |') = 3 ]; do sleep 1; done\n```"
 
 
 class Machines:
@@ -39,6 +43,7 @@ class Machines:
         # Of a node beside the others, which has these ports on any machine.
         self.beside = {"127.0.0.1:12379": "127.0.0.1:%d" % ports[-2], "127.0.0.1:12380": "127.0.0.1:%d" % ports[-1]}
         self.running = {}
+        self.usual_flags = {}
         # What blocks have exported, with the values that it had then.
         self.exports = os.path.join(self.directory, "exports")
         with open(self.exports, "w"):
@@ -68,7 +73,20 @@ class Machines:
         check(not re.search(r"(node|new)\d:|NODE|/var/lib", text), "a name is left in: %s" % text)
         return text
 
+    def in_full(self, command: str) -> str:
+        """Completes a command line that ends with "...", and remembers a full one."""
+        program, *given = re.split(r"\s+(?=--|\.\.\.$)", command.replace("\\\n", " ").strip())
+        flags = {re.split("[ =]", flag)[0]: flag for flag in given}
+        if flags.pop("...", None):
+            return " ".join([program, *(self.usual_flags | flags).values()]) + "\n"
+        if "--name NODE" in given:
+            self.usual_flags = flags
+        return command
+
     def start(self, machine: str, command: str) -> None:
+        if machine in self.running:
+            self.running[machine].terminate()
+            self.running[machine].wait(PATIENCE)
         words = command.replace("\\\n", " ").split()
         with open(os.path.join(self.directory, machine + ".log"), "ab") as log:
             self.running[machine] = subprocess.Popen([self.programs[words[0]]] + words[1:] + (["--log-level=warn"] if words[0] == "rusd" else []),
@@ -97,7 +115,8 @@ class Machines:
         check(process.returncode == 0, "status %d of: %s\n%s" % (process.returncode, script, output[-2000:]))
 
     def block(self, machine: str | None, script: str) -> None:
-        for part in re.split(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", self.place(script, machine), flags=re.M):
+        script = SERVER.sub(lambda found: self.in_full(found[0]), script)
+        for part in SERVER.split(self.place(script, machine)):
             if part.startswith(("rusd ", "rusd_witness ")):
                 check(machine, "a server outside of any machine: %s" % part)
                 self.start(machine, part)
@@ -150,7 +169,7 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     text = ""
     for name in names:
         with open(os.path.join(TOP, "doc", name)) as page:
-            text += page.read()
+            text += page.read().replace("<!-- test: wait -->", WAIT)
     found = [("", [])]
     for killed, names, script, title in PIECE.findall(text):
         if title:

@@ -1,4 +1,4 @@
-"""Runs doc/reference/bucket.md against MinIO, and tries wrong crypt passwords, with two versions of rclone.
+"""Runs the "bash" blocks of doc/backup.md and doc/reference/bucket.md against MinIO, and tries wrong crypt passwords, with two versions of rclone.
 
 test/cluster/s3setup.py
 """
@@ -88,9 +88,9 @@ def refuses_wrong_password(shell, remote):
 
 def test_page(shell, minio):
     node = shell.node
-    text = pathlib.Path(TOP, "doc/reference/bucket.md").read_text().replace("https://s3.example.com", minio)
+    text = "".join(pathlib.Path(TOP, "doc", name).read_text() for name in ("backup.md", "reference/bucket.md")).replace("https://s3.example.com", minio)
     text = re.sub("/etc/rusd|/var/tmp", str(shell.top), text).replace("/var/lib/rusd", node.data)
-    for machine, script in re.findall(r"^```sh *(\w*)\n(.*?)^```$", text, re.M | re.S):
+    for machine, script in re.findall(r"^```bash *(\w*)\n(.*?)^```$", text, re.M | re.S):
         if not machine:
             shell.run(script)
             continue

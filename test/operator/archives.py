@@ -20,7 +20,7 @@ from world import ARCHIVE_TIMEOUT_S, World
 
 POLL_SECONDS = 0.5
 SEVERAL_CURRENT = "several histories are current"
-# From "What counts as archived" in doc/backup.md.
+# From "What counts as archived" in doc/reference/backup.md.
 BUCKET_CHECK_TIMEOUTS = 12
 BUCKET_NOTICE_CHECKS, DIRECTORY_NOTICE_CHECKS = 5, 2
 

@@ -29,6 +29,17 @@ PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
 WAIT = "```sh\nuntil [ $(rusdctl endpoint status --cluster -w table | grep -c ' ok |') = 3 ]; do sleep 1; done\n```"
 
+# The target of a live migration, for which the page refers to cluster.md.
+NEW_CLUSTER = """```sh new1 new2 new3
+rusd --name NODE --data-dir /var/lib/rusd --initial-cluster new1=http://new1:2380,new2=http://new2:2380,new3=http://new3:2380 \\
+    --listen-client-urls http://NODE:2379 --advertise-client-urls http://NODE:2379 \\
+    --listen-peer-urls http://NODE:2380 --initial-advertise-peer-urls http://NODE:2380
+```
+```sh
+export ETCDCTL_ENDPOINTS=http://new1:2379,http://new2:2379,http://new3:2379
+```
+<!-- test: wait -->"""
+
 
 class Machines:
     """Maps the names in the pages to ports and folders of this machine.  "ssh [-o ...] NODE ..." kills the server there."""
@@ -169,7 +180,7 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     text = ""
     for name in names:
         with open(os.path.join(TOP, "doc", name)) as page:
-            text += page.read().replace("<!-- test: wait -->", WAIT)
+            text += page.read().replace("<!-- test: bootstrap new -->", NEW_CLUSTER).replace("<!-- test: wait -->", WAIT)
     found = [("", [])]
     for killed, names, script, title in PIECE.findall(text):
         if title:

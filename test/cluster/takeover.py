@@ -10,6 +10,7 @@ import glob
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -27,7 +28,7 @@ import content
 from certs import Authority
 from cluster import ELECTION_MS, Cluster, Member
 from disk_full import tmpfs
-from node import PATIENCE, SLOW_DISK, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
+from node import PATIENCE, SLOW_DISK, TOP, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
@@ -676,6 +677,42 @@ def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
             cluster.start()
         as_rusd(a, b, c)
         yield cluster, a, b, c
+
+
+def test_manual(etcdctl: str, tmp_path) -> None:
+    """The commands of doc/migration.md#taking-over-from-etcd, and the rollback."""
+    with open(os.path.join(TOP, "doc", "migration.md")) as page:
+        section = page.read().split("## Taking over from etcd\n")[1].split("### Replacing")[0]
+    before, on_each, after, rollback = ([line.split() for line in block.splitlines()] for block in re.findall(r"(?:^    .*\n)+", section, re.M))
+    stop, start = on_each
+    check(stop == ["systemctl", "stop", "etcd"] and start[:2] == ["rusd", "$FLAGS"], "the page replaces etcd with %s" % on_each)
+
+    def run(block: list[list[str]], member: Member) -> str:
+        ours = {"etcdctl": etcdctl, "rusdctl": CTL, "/var/backups/etcd.db": str(tmp_path / "etcd.db"), "/var/lib/etcd": member.data}
+        return "".join(content.told("env", "ETCDCTL_ENDPOINTS=" + member.endpoint, *(ours.get(word, word) for word in words)) for words in block)
+
+    with Cluster(ETCD, 3, election_ms=ELECTION_MS) as cluster:
+        everyone = list(cluster.members.values())
+        first, flags = everyone[0], everyone[0].flags
+        cluster.start()
+        members(first)
+        put(first, b"etcd")
+        run(before, first)
+        for member in everyone:
+            kill(member, number=signal.SIGTERM)
+            member.program, member.flags = RUSD, flags + start[2:]
+            member.launch()
+        wait_until(lambda: all(member.healthy() for member in everyone), "all members serve")
+        wait_until(lambda: run(after, first).count(" ok |") == 3, "all members are ok")
+        put(first, b"rusd")
+        check(keys(first) == {b"etcd", b"rusd"}, "etcd's key is kept")
+
+        kill(*everyone, number=signal.SIGTERM)
+        for member in everyone:
+            run(rollback, member)
+            member.program, member.flags = ETCD, flags
+        cluster.start()
+        check(keys(first) == {b"etcd"}, "the rollback discards rusd's key")
 
 
 def test_cluster_is_killed() -> None:

@@ -58,7 +58,7 @@ def init(tarball: str) -> None:
 
 
 def way_back(manifest: str) -> None:
-    """The procedure of doc/kubernetes.md that keeps the writes since the takeover."""
+    """The procedure of doc/reference/kubernetes.md that keeps the writes since the takeover."""
     os.remove(MANIFEST)
     until(lambda: attempt("in", "pgrep", "-f", "^etcd ").returncode == 1, "the kubelet has stopped rusd")
     script("in", "rusdctl", "snapshot", "save", "--data-dir", "/var/lib/etcd", "/var/backups/rusd.db")

@@ -3,7 +3,7 @@
 A block marked "sh" is run by the shell, its exports count for those behind it; "sh node1 node2" is run on these machines, one after the other, each being
 NODE there: a command that begins with rusd starts the server.  <!-- test: kill node2 --> is what the text around it says has happened.
 <!-- test: wait --> waits until three members are ok.  "rusd FLAGS ..." starts or restarts a member with the last full command line that
-was given for NODE, and these flags added or changed.
+was given for NODE, and these flags added or changed.  <!-- test: run PAGE#ANCHOR --> runs a section that the text refers to.
 
 test/cluster/operators.py
 """
@@ -23,7 +23,7 @@ from node import PATIENCE, TOP, Failure, alive, check, children_of, free_ports, 
 pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
-PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "reference/auth.md", "reference/multi-tenancy.md", "backup.md",
+PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "reference/multi-tenancy.md", "backup.md",
          "reference/restore.md", "migration.md")
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
@@ -175,12 +175,25 @@ def run_section(machines: Machines, pieces: list[tuple[str, str, str]]) -> None:
             machines.block(name, script)
 
 
+def read(name: str) -> str:
+    """Returns a page, or its section PAGE#ANCHOR, with the steps that its comments stand for."""
+    path, _, anchor = name.partition("#")
+    with open(os.path.join(TOP, "doc", path)) as page:
+        text = page.read()
+    if anchor:
+        heading = re.search(r"^(##+) %s$" % anchor.replace("-", "[ -]"), text, re.M | re.I)
+        check(heading, "there is no section " + name)
+        text = re.split(r"\n(?=#{2,%d} )" % len(heading[1]), text[heading.start():])[0]
+    text = text.replace("<!-- test: bootstrap new -->", NEW_CLUSTER).replace("<!-- test: wait -->", WAIT)
+    text = text.replace("# wait until all members are ok", WAIT.split("\n")[1])
+    return re.sub(r"<!-- test: run (\S+) -->", lambda found: read(found[1]), text)
+
+
 def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str]]]]:
     """Returns [(title, pieces)] of the sections that have something to run."""
     text = ""
     for name in names:
-        with open(os.path.join(TOP, "doc", name)) as page:
-            text += page.read().replace("<!-- test: bootstrap new -->", NEW_CLUSTER).replace("<!-- test: wait -->", WAIT)
+        text += read(name)
     found = [("", [])]
     for killed, names, script, title in PIECE.findall(text):
         if title:
@@ -190,7 +203,7 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     return [x for x in found if x[1]]
 
 
-@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",)], ids=["manual", "witness"])
+@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",), ("security.md",)], ids=["manual", "witness", "security"])
 def test_procedures(options, pages):
     found = sections(pages)
     check(found, "the pages have nothing to run")

@@ -28,7 +28,8 @@
 
 /*
  * The backend of an administrator has checked the rights.  The postmaster cannot check them again.
- * So a backend that an attacker controls could end the connections of others (doc/security.md).
+ * So a backend that an attacker controls could end the connections of others
+ * (doc/reference/threat-model.md).
  * But an order can only reach backends, and it must name the right generation of the slot.
  */
 

@@ -6,6 +6,7 @@ test/packages/etcd_names.py
 """
 from __future__ import annotations
 
+import glob
 import os
 import re
 import shutil
@@ -52,11 +53,12 @@ def test_places(there: Installed) -> None:
                  "share/bash-completion/completions/rusdctl", "lib/sysusers.d/rusd.conf", "share/rusd/alerts.yml", "share/rusd/dashboard.json"):
         check(os.path.isfile(there.path(name)), name)
     documents = there.path("share/doc/rusd")
-    for name in sorted(os.listdir(documents)):
-        if name.endswith(".md"):
-            with open(os.path.join(documents, name), encoding="utf-8") as page:
-                for link in re.findall(r"\]\(([^):#]+\.(?:md|png|svg))", page.read()):
-                    check(os.path.isfile(os.path.join(documents, link)), "%s leads to %s" % (name, link))
+    pages = sorted(glob.glob("**/*.md", root_dir=documents, recursive=True))
+    check({os.path.dirname(name) for name in pages} == {"", "reference"}, "the guide and the reference are installed, and not the internals")
+    for name in pages:
+        with open(os.path.join(documents, name), encoding="utf-8") as page:
+            for link in re.findall(r"\]\(([^):#]+\.(?:md|png|svg))", page.read()):
+                check(os.path.isfile(os.path.join(documents, os.path.dirname(name), link)), "%s leads to %s" % (name, link))
     with open(there.path("lib/systemd/system/rusd.service"), encoding="utf-8") as unit:
         check("\nExecStart=%s/bin/rusd\n" % PREFIX in unit.read(), "the unit starts what was installed")
     with open(there.path("lib/systemd/system/rusd-witness.service"), encoding="utf-8") as unit:

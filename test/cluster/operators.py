@@ -9,12 +9,14 @@ test/cluster/operators.py
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shutil
 import signal
 import subprocess
 import tempfile
+from collections.abc import Iterator
 
 import pytest
 
@@ -23,7 +25,7 @@ from node import PATIENCE, TOP, Failure, alive, check, children_of, free_ports, 
 pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
-PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "reference/multi-tenancy.md", "backup.md",
+PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "capacity.md#tenants", "backup.md",
          "reference/restore.md", "migration.md")
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
@@ -203,17 +205,36 @@ def sections(names: tuple[str, ...]) -> list[tuple[str, list[tuple[str, str, str
     return [x for x in found if x[1]]
 
 
-@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",), ("security.md",)], ids=["manual", "witness", "security"])
-def test_procedures(options, pages):
-    found = sections(pages)
-    check(found, "the pages have nothing to run")
+@contextlib.contextmanager
+def started(options) -> Iterator[Machines]:
     machines = Machines(options.server, options.ctl, options.witness)
     try:
-        for title, pieces in found:
-            print("# " + title)
-            run_section(machines, pieces)
+        yield machines
     except BaseException:
         machines.explain()
         raise
     finally:
         machines.end()
+
+
+@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",), ("security.md",)], ids=["manual", "witness", "security"])
+def test_procedures(options, pages):
+    found = sections(pages)
+    check(found, "the pages have nothing to run")
+    with started(options) as machines:
+        for title, pieces in found:
+            print("# " + title)
+            run_section(machines, pieces)
+
+
+def test_full_store(options):
+    (_, pieces), = sections(("capacity.md#a-full-store",))
+    put = "head -c 200000 /dev/urandom | rusdctl put "
+    with started(options) as machines:
+        machines.block("node1", "rusd --data-dir /var/lib/rusd --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://NODE:2379 "
+                       "--listen-peer-urls http://0.0.0.0:2380 --quota-backend-bytes 16777216\n")
+        machines.block(None, "export ETCDCTL_ENDPOINTS=http://node1:2379\nuntil rusdctl put kept value; do sleep 1; done")
+        machines.shell("n=0; while %s events/$n; do n=$((n + 1)); done" % put)
+        machines.shell("%s new 2>&1 | grep 'database space exceeded'; rusdctl alarm list | grep NOSPACE" % put)
+        run_section(machines, pieces)
+        machines.shell('%s new; test -z "$(rusdctl alarm list)"; rusdctl get kept | grep value' % put)

@@ -629,12 +629,25 @@ static const struct
 	const char *name;
 	const char *(*check)(HttpPage *page);
 } checks[] = {
-	{"/livez", "serializable_read", .check = check_serializable_read},
-	{"/readyz", "data_corruption", .check = check_data_corruption},
-	{"/readyz", "serializable_read", .check = check_serializable_read},
-	{"/readyz", "linearizable_read", .check = check_linearizable_read},
-	{"/readyz", "non_learner", .check = check_non_learner},
+#define RUSD_CHECK(type, name) {"/" #type, #name, .check = check_##name},
+#include "base/activity/checklist.h"
+#undef RUSD_CHECK
 };
+
+/* Both masks have a bit for each HealthCheck. */
+static void
+count_checks(const Rpc *rpc, uint32_t run, uint32_t failed)
+{
+	for (uint32_t i = 0; i < CHECK_COUNT; i++)
+	{
+		bool has_passed = (failed & 1U << i) == 0;
+
+		if ((run & 1U << i) == 0)
+			continue;
+		atomic_store(&rpc->shm->check_passed[i], has_passed);
+		count(rpc->area, health_counter(i, has_passed), 1);
+	}
+}
 
 /* Returns false if the page is none of these. */
 static bool
@@ -644,7 +657,7 @@ serve_checks(HttpPage *page)
 	char path[64];
 	size_t at = 0;
 	bool is_known = false;
-	bool good = true;
+	uint32_t run = 0, failed = 0;
 
 	for (size_t i = 0; i < lengthof(checks); i++)
 	{
@@ -667,13 +680,16 @@ serve_checks(HttpPage *page)
 		else
 			at += (size_t) snprintf(body + at, sizeof(body) - at, "[-]%s failed: %s\n",
 									checks[i].name, error);
-		good &= error == NULL;
+		run |= 1U << i;
+		failed |= error != NULL ? 1U << i : 0;
 	}
-	if (good && !query_has(page, "verbose", NULL, false))
+	/* Only now, because a page that waits runs its checks again. */
+	count_checks(page->call->rpc, run, failed);
+	if (failed == 0 && !query_has(page, "verbose", NULL, false))
 		at = 0;
-	snprintf(body + at, sizeof(body) - at, good ? "ok\n" : "\n");
+	snprintf(body + at, sizeof(body) - at, failed == 0 ? "ok\n" : "\n");
 	if (is_known)
-		reply(page, good ? 200 : 503, TEXT_TYPE NOSNIFF, body);
+		reply(page, failed == 0 ? 200 : 503, TEXT_TYPE NOSNIFF, body);
 	return is_known;
 }
 
@@ -725,6 +741,32 @@ serve_version(HttpPage *page)
 	reply(page, 200, "Content-Type: application/json\r\n", body);
 }
 
+#define METRICS_TYPE                                                                               \
+	"Content-Type: text/plain; version=0.0.4; charset=utf-8; escaping=underscores\r\n"
+
+static bool
+accepts_gzip(const NetHttp *http)
+{
+	return gzip_is_accepted(net_http_header(http, "accept-encoding"));
+}
+
+/* Sends the plain text if there is no memory to compress it. */
+static void
+reply_metrics(HttpPage *page, Bytes text)
+{
+	size_t size = text.length / 4; /* the page shrinks to less than 10% */
+	uint8_t *packed = accepts_gzip(page->http) ? arena_alloc(&page->call->arena, size) : NULL;
+
+	size = packed == NULL
+			   ? 0
+			   : gzip_deflate(text.data, text.length, packed, size, page->call->rpc->budget);
+	if (size == 0)
+		reply_with(page, 200, METRICS_TYPE, text);
+	else
+		reply_with(page, 200, METRICS_TYPE "Content-Encoding: gzip\r\nVary: Accept-Encoding\r\n",
+				   (Bytes){packed, size});
+}
+
 static void
 serve_metrics(HttpPage *page)
 {
@@ -763,10 +805,7 @@ serve_metrics(HttpPage *page)
 	if (buffer == NULL)
 		reply(page, 503, TEXT_TYPE NOSNIFF, "out of memory\n");
 	else
-		reply_with(
-			page, 200,
-			"Content-Type: text/plain; version=0.0.4; charset=utf-8; escaping=underscores\r\n",
-			(Bytes){(const uint8_t *) buffer, length});
+		reply_metrics(page, (Bytes){(const uint8_t *) buffer, length});
 }
 
 /* ==== requests for pages ==== */
@@ -884,8 +923,9 @@ static const PageParameter relayed_parameters[] = {
 #define RELAYED_PATHS (lengthof(relayed_paths) + lengthof(checks))
 #define RELAYED_PARAMETERS (lengthof(relayed_parameters) + lengthof(checks))
 #define RELAYED_PATH_BYTES 64
+#define RELAYED_GZIP 0x8000
 
-StaticAssert(RELAYED_PARAMETERS <= 16, "each has a bit in PageRequest");
+StaticAssert(RELAYED_PARAMETERS <= 15, "each has a bit in PageRequest");
 
 /* Numbers beyond the list stand for a page that does not exist. */
 static const char *
@@ -911,7 +951,8 @@ relayed_parameter(size_t number)
 PageRequest
 page_request_of(NetHttp *http)
 {
-	PageRequest request = {.is_get = strcmp(http->method, "GET") == 0};
+	PageRequest request = {.is_get = strcmp(http->method, "GET") == 0,
+						   .parameters = accepts_gzip(http) ? RELAYED_GZIP : 0};
 	char path[RELAYED_PATH_BYTES];
 	HttpPage page;
 
@@ -946,5 +987,7 @@ page_request_text(PageRequest request, char *text, size_t size)
 			used += (size_t) snprintf(text + used, size - used, "%s=%s&", parameter.name,
 									  parameter.value != NULL ? parameter.value : "");
 	}
-	return used + (size_t) snprintf(text + used, size - used, " HTTP/1.1\r\nHost: relay\r\n\r\n");
+	return used + (size_t) snprintf(
+					  text + used, size - used, " HTTP/1.1\r\nHost: relay\r\n%s\r\n",
+					  (request.parameters & RELAYED_GZIP) != 0 ? "Accept-Encoding: gzip\r\n" : "");
 }

@@ -211,6 +211,7 @@ grpc_call(Rpc *rpc, NetCall *net)
 	call->length = net->message.length;
 	call->deadline_ns = net->deadline_ns;
 	call->token = net->token;
+	call->api_version = (uint8_t) api_version_of(net->client_api_version);
 	call->bad_version =
 		net->client_api_version.data != NULL &&
 		!utf8_is_valid(net->client_api_version.data, net->client_api_version.length);

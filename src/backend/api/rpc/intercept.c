@@ -149,6 +149,11 @@ intercept(RpcCall *call, const ControlState *control)
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;
 	if (call->bad_version)
 		return RUSD_INVALID_CLIENT_API_VERSION;
+	/* etcd counts at this point.  A call that has to wait comes here again. */
+	count(call->rpc->area,
+		  request_counter(call->api_version, call->method->messages != MESSAGES_UNARY),
+		  !call->is_counted);
+	call->is_counted = true;
 	if (unlikely(control->is_lagging) && leader_watch_ends(call, LEADER_AHEAD))
 		return RUSD_NO_LEADER;
 	if (unlikely(call->needs_leader))

@@ -232,6 +232,58 @@ metrics_of_calls(MetricsPage *page, const uint64_t *sums)
 		add_times(page, sums);
 }
 
+/* ==== clients and health checks: as in etcd, a series appears with its first event ==== */
+
+static void
+metrics_of_requests(MetricsPage *page, const uint64_t *sums)
+{
+	metrics_head(page, "etcd_server_client_requests_total", "counter",
+				 "Client requests by type and client_api_version: 3.0 to 3.9, other or unknown.");
+	for (uint32_t i = 0; i < API_VERSION_COUNT; i++)
+	{
+		char number[] = {'3', '.', (char) ('0' + i - API_VERSION_3_0), '\0'};
+		const char *version = i == API_VERSION_UNKNOWN ? "unknown"
+							  : i == API_VERSION_OTHER ? "other"
+													   : number;
+
+		for (int is_stream = 0; is_stream < 2; is_stream++)
+			if (sums[request_counter(i, is_stream)] != 0)
+				metrics_add(
+					page, (double) sums[request_counter(i, is_stream)],
+					"etcd_server_client_requests_total{client_api_version=\"%s\",type=\"%s\"}",
+					version, is_stream ? "stream" : "unary");
+	}
+}
+
+static void
+metrics_of_checks(MetricsPage *page, const Shm *shm, const uint64_t *sums)
+{
+	static const struct
+	{
+		const char *type, *name;
+	} checks[] = {
+#define RUSD_CHECK(type, name) {#type, #name},
+#include "base/activity/checklist.h"
+#undef RUSD_CHECK
+	};
+
+	metrics_head(page, "etcd_server_healthcheck", "gauge",
+				 "1 if a check of /livez or /readyz passed when it last ran, by type and name.");
+	for (uint32_t i = 0; i < CHECK_COUNT; i++)
+		if (sums[health_counter(i, false)] != 0 || sums[health_counter(i, true)] != 0)
+			metrics_add(page, atomic_load(&shm->check_passed[i]) != 0,
+						"etcd_server_healthcheck{name=\"%s\",type=\"%s\"}", checks[i].name,
+						checks[i].type);
+	metrics_head(page, "etcd_server_healthchecks_total", "counter",
+				 "Checks of /livez and /readyz by type, name and status: success or error.");
+	for (uint32_t i = 0; i < CHECK_COUNT; i++)
+		for (int passed = 0; passed < 2; passed++)
+			if (sums[health_counter(i, passed)] != 0)
+				metrics_add(page, (double) sums[health_counter(i, passed)],
+							"etcd_server_healthchecks_total{name=\"%s\",status=\"%s\",type=\"%s\"}",
+							checks[i].name, passed ? "success" : "error", checks[i].type);
+}
+
 /* ==== counters ==== */
 
 /*
@@ -335,4 +387,6 @@ metrics_of_counters(MetricsPage *page, const Shm *shm)
 		metrics_histogram(page, &histograms[i], "", sums);
 	}
 	metrics_of_calls(page, sums);
+	metrics_of_requests(page, sums);
+	metrics_of_checks(page, shm, sums);
 }

@@ -118,6 +118,18 @@ config_gate(const char *name)
 	return gate_value(config.feature_gates, find_gate(name, strlen(name)));
 }
 
+const char *
+config_gate_name(size_t number, const char **stage)
+{
+	const Gate *gate;
+
+	if (number >= lengthof(gates))
+		return NULL;
+	gate = &gates[number];
+	*stage = strcmp(gate->all != NULL ? gate->all : gate->name, "AllBeta") == 0 ? "BETA" : "ALPHA";
+	return gate->name;
+}
+
 bool
 gates_check(const Config *of, char error[CONFIG_ERROR_SIZE])
 {

@@ -2,13 +2,14 @@
  * gzip.c
  *	  Decompresses request messages and compresses answers, by gzip (RPC-25).
  *
- * For backends.  Both functions work on whole messages in memory and keep nothing afterwards.
+ * For backends.  Both directions work on whole messages in memory and keep nothing afterwards.
  * Clients that compress are rare, and zlib needs many times the memory of a connection.
  *
  * src/backend/network/net/gzip.c
  */
 #include "rusd.h"
 
+#include <ctype.h>
 #include <zlib.h>
 
 #include "net_int.h"
@@ -102,4 +103,21 @@ gzip_deflate(const uint8_t *data, size_t length, uint8_t *buffer, size_t max, Me
 	}
 	budget->give(budget, DEFLATE_MEMORY);
 	return result == Z_STREAM_END ? max - zlib.avail_out : 0;
+}
+
+bool
+gzip_is_accepted(Bytes codings)
+{
+	for (size_t at = 0; at < codings.length; at++)
+	{
+		char coding[16] = ""; /* without spaces, and in lower case */
+
+		for (size_t used = 0; at < codings.length && codings.data[at] != ','; at++)
+			if (!isblank(codings.data[at]) && used < sizeof(coding) - 1)
+				coding[used++] = (char) tolower(codings.data[at]);
+		if (strcmp(coding, "gzip") == 0 ||
+			(strncmp(coding, "gzip;q=", 7) == 0 && strtod(coding + 7, NULL) > 0))
+			return true;
+	}
+	return false;
 }

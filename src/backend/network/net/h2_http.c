@@ -243,6 +243,7 @@ static const char *const kept_names[] = {
 	"content-length",          "origin",
 	"grpc-metadata-token",     "grpc-metadata-authorization",
 	"grpc-metadata-hasleader", "grpc-metadata-traceparent",
+	"accept-encoding",
 };
 
 void

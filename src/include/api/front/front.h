@@ -32,7 +32,7 @@ typedef struct PageRequest
 {
 	uint8_t path;
 	uint8_t is_get;
-	uint16_t parameters; /* a bit for each one that the query has */
+	uint16_t parameters; /* a bit for each one that the query has, and one for gzip */
 } PageRequest;
 
 /* The next three need no shared memory. */

@@ -12,6 +12,25 @@
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
 
+typedef enum HealthCheck
+{
+#define RUSD_CHECK(type, name) CHECK_##type##_##name,
+#include "base/activity/checklist.h"
+#undef RUSD_CHECK
+	CHECK_COUNT
+} HealthCheck;
+
+StaticAssert(CHECK_COUNT <= SHM_HEALTH_CHECKS, "each check has its result");
+
+/* The label client_api_version.  Clients choose the text, so the values must be limited. */
+typedef enum ApiVersion
+{
+	API_VERSION_UNKNOWN, /* the client has sent none */
+	API_VERSION_OTHER,
+	API_VERSION_3_0, /* followed by 3.1 to 3.9 */
+	API_VERSION_COUNT = API_VERSION_3_0 + 10
+} ApiVersion;
+
 /* A histogram has a counter for each bound, one for longer times, and one for the sum of times. */
 typedef enum Counter
 {
@@ -22,7 +41,11 @@ typedef enum Counter
 #define RUSD_HISTOGRAM(symbol, name, first, per_second, bounds, help)                              \
 	HISTOGRAM_##symbol, HISTOGRAM_END_##symbol = HISTOGRAM_##symbol + (bounds) + 1,
 #include "base/activity/metriclist.h"
-	COUNTER_COUNT
+	/* For each HealthCheck, its failures and then its successes. */
+	COUNTER_CHECKS,
+	/* For each ApiVersion, its unary calls and then its streams. */
+	COUNTER_REQUESTS = COUNTER_CHECKS + 2 * CHECK_COUNT,
+	COUNTER_COUNT = COUNTER_REQUESTS + 2 * API_VERSION_COUNT
 } Counter;
 
 typedef enum Gauge
@@ -101,6 +124,27 @@ count_started(BackendArea *area, uint32_t method)
 {
 	atomic_store_explicit(&area->method_used[method], 1, memory_order_relaxed);
 	count(area, call_counter(method, CALLS_STARTED), 1);
+}
+
+static inline ApiVersion
+api_version_of(Bytes text)
+{
+	if (text.length == 3 && memcmp(text.data, "3.", 2) == 0 && text.data[2] >= '0' &&
+		text.data[2] <= '9')
+		return (ApiVersion) (API_VERSION_3_0 + text.data[2] - '0');
+	return text.data == NULL ? API_VERSION_UNKNOWN : API_VERSION_OTHER;
+}
+
+static inline Counter
+request_counter(uint32_t api_version, bool is_stream)
+{
+	return (Counter) (COUNTER_REQUESTS + 2 * api_version + is_stream);
+}
+
+static inline Counter
+health_counter(uint32_t check, bool has_passed)
+{
+	return (Counter) (COUNTER_CHECKS + 2 * check + has_passed);
 }
 
 /* Only the process that owns the area may call this. */

@@ -143,6 +143,8 @@ RUSD_REGION(flush_marks, Marks, WRITE, "any", sizeof(Marks),
 			"links to be woken by the next flush; taken by walwriter")
 RUSD_REGION(wal_unreadable, _Atomic uint64_t, WRITE, "any", sizeof(uint64_t),
 			"a WAL position that a reader could not read, or 0; verified by the walwriter")
+RUSD_REGION(check_passed, _Atomic uint8_t, WRITE, "any backend", SHM_HEALTH_CHECKS,
+			"the latest result of each check of /livez and /readyz; only for /metrics")
 RUSD_REGION(end_marks, Marks, WRITE, "any", sizeof(Marks),
 			"backends that want to end a request or a connection; taken by the postmaster")
 RUSD_REGION(area_bytes, uint8_t, OWN, "the process in the slot", slots *shm_area_stride(),

@@ -89,6 +89,8 @@ extern Status config_reload(void);
 
 /* Is the feature gate of this name on?  config_check.c has the names. */
 extern bool config_gate(const char *name);
+/* Enumerates the gates from 0, until it returns NULL.  *stage is "ALPHA" or "BETA". */
+extern const char *config_gate_name(size_t number, const char **stage);
 
 /*
  * Returns true if a value was given for the parameter, by its flag, by an environment variable or

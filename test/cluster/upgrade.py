@@ -29,6 +29,7 @@ pytestmark = pytest.mark.quick
 EARLIER = "b69914c"             # feature level 1
 PREVIOUS = "5079c60"            # the last one without history IDs
 LEVEL_15 = "c6ff8e1"
+LEVEL_18 = "288c6b6"            # its grants follow etcd's rule
 LAST = "288c6b6"                # the last one before this version
 LAST_LEVEL = 18                 # its feature level
 ONE_ELECTION = 30.0             # seconds that a write may take: the machine may be slow, and its speed is not tested

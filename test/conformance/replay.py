@@ -14,6 +14,8 @@ from node import CRASH, check
 
 # Each conversation gets a new server, which zero-fills its WAL segments, so those are small.
 FLAGS = " --log-level=error --quota-mode=etcd --wal-segment-size=1MiB"
+# The steps that must differ from etcd, on purpose.
+EXEMPT = {"auth-grant-permission-same-key-quirk": [6, 8]}   # D69
 
 
 def conversations():
@@ -25,9 +27,12 @@ def conversations():
 
 @pytest.mark.parametrize("scenario", conversations())
 def test_replay(program, directory, scenario):
-    _, diffs = vectors.run(scenario, lambda flags: vectors.Server(shlex.quote(program) + vectors.PLACE + FLAGS, flags, None, directory))
+    _, diffs = vectors.run(scenario, lambda flags: vectors.Server(shlex.quote(program) + vectors.PLACE + FLAGS, flags, None, directory),
+                           keep_going=scenario["name"] in EXEMPT)
     with open(os.path.join(directory, "log"), errors="replace") as file:
         log = file.read()
     print("rules: %s\n%s" % (" ".join(scenario.get("rules", [])), log))
-    vectors.require_same(diffs)
+    exempt = EXEMPT.get(scenario["name"], [])
+    vectors.require_same([diff for diff in diffs if diff[0] not in exempt])
+    check([number for number, _ in diffs] == exempt, "an exempt step is as recorded")
     check(not CRASH.search(log), "a server process has crashed")

@@ -208,6 +208,7 @@ class Users(Talk):
     flags = ["--bcrypt-cost=4"]
 
     def __init__(self, seed: int) -> None:
+        self.granted: dict[str, Message] = {}
         super().__init__(seed)
         for step in self.steps:
             if step.get("call", "Auth/Authenticate") != "Auth/Authenticate":
@@ -228,7 +229,9 @@ class Users(Talk):
         return found if found.get("range_end", "") > found["key"] or found.get("range_end") == "\0" else {"key": found["key"]}
 
     def permission(self) -> Message:
-        return {**self.interval("\0"), "permType": self.pick("READ", "WRITE", "READWRITE", "READWRITE")}
+        """One range for each key, because etcd duplicates the others when they are granted again (D69)."""
+        drawn = self.interval("\0")
+        return {**self.granted.setdefault(drawn["key"], drawn), "permType": self.pick("READ", "WRITE", "READWRITE", "READWRITE")}
 
     def acts(self) -> Acts:
         """A role gets fewer than 12 permissions, for equal ones are sorted in any order (D48)."""

@@ -36,7 +36,7 @@ def raise_alarm(node: Node, *login: str) -> None:
 
 
 def permit_in_parts(ctl: str, node: Node) -> None:
-    """The user bob may read and write all keys that begin with p, by two permissions of his role for the same range (AUTH-25)."""
+    """The user bob may read and write all keys that begin with p, by two permissions of his role for the same range. Only below level 20 (AUTH-25)."""
     for words in (["role", "add", "parts"], ["role", "grant-permission", "parts", "readwrite", "p"],
                   ["role", "grant-permission", "parts", "read", "p", "--prefix"], ["role", "grant-permission", "parts", "write", "p", "--prefix"],
                   ["role", "revoke-permission", "parts", "p"], ["user", "add", "bob:his"], ["user", "grant-role", "bob", "parts"],

@@ -23,7 +23,7 @@ from typing import List
 import pytest
 
 from cluster import STEADY_MS
-from content import ENVIRONMENT, ROOT, compare, permit_in_parts, questions, run, told, use_both_parts
+from content import ENVIRONMENT, ROOT, compare, questions, run, told
 from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, noise, wait_until
 
 pytestmark = pytest.mark.quick
@@ -206,16 +206,6 @@ def test_saved_again(place: Place) -> None:
     place.file = again
     with place.node() as node:
         as_before(place, node)
-
-
-def test_permitted_in_parts(place: Place) -> None:
-    """Two permissions of a role for the same range still give what both gave."""
-    place.file = place.path("parts.db")
-    with Node(place.server, CHEAP) as node:
-        permit_in_parts(place.ctl, node)
-        told(place.ctl, "--endpoints", node.endpoint, *ROOT, "snapshot", "save", place.file)
-    with place.node() as node:
-        use_both_parts(place.ctl, node)
 
 
 def test_saved_at_one_time(place: Place) -> None:

@@ -18,6 +18,12 @@
 288c6b6:
   - value: server/*/large-requests/max-connections
     lifted: connections share the request memory that a raised --max-request-bytes adds
+  - suite: test/regress/snapshots.py
+    test: test_permitted_in_parts
+    corrected: a grant replaces the permission for its range, also if another one has the same key
+    file: test/lib/content.py
+    old: '"parts", "write", "p", "--prefix"'
+    new: '"parts", "readwrite", "p", "--prefix"'
 
 ea38ccd:
   - suite: test/cluster/keyrecovery.py

@@ -304,6 +304,8 @@ json_auth(const EntryBody *body)
 		json_bytes("role", auth.second);
 	if (auth.action == AUTH_ROLE_PERMIT)
 		printf(",\"type\":%" PRId32, auth.option);
+	if ((auth.flags & AUTH_REPLACES_ALL) != 0)
+		printf(",\"replaces_all\":true");
 	if (auth.action == AUTH_ROLE_PERMIT || auth.action == AUTH_ROLE_FORBID)
 	{
 		json_bytes("key", auth.second);

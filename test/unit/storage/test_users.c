@@ -55,6 +55,7 @@ typedef struct Request
 	uint32_t name;
 	uint32_t second; /* of the keys for hashes and permissions, else of the names */
 	uint32_t third;
+	uint32_t flags;
 } Request;
 
 /* ---- names and keys, ascending; they may have any byte ---- */
@@ -153,12 +154,32 @@ is_same(const ModelPermission *permission, const Request *r)
 	return permission->key == r->second && permission->end == r->third;
 }
 
+/* Returns false if the role has no permission for the range. */
+static bool
+model_replace_all(ModelRole *role, const Request *r)
+{
+	ModelRole before = *role;
+	uint32_t matches = 0;
+
+	role->count = 0;
+	for (uint32_t i = 0; i < before.count; i++)
+	{
+		if (!is_same(&before.permissions[i], r))
+			role->permissions[role->count++] = before.permissions[i];
+		else if (matches++ == 0)
+			role->permissions[role->count++] = (ModelPermission){r->option, r->second, r->third};
+	}
+	return matches > 0;
+}
+
 static void
 model_permit(ModelRole *role, const Request *r)
 {
 	uint32_t first = 0;
 	uint32_t end;
 
+	if (r->flags == AUTH_REPLACES_ALL && model_replace_all(role, r))
+		return;
 	while (first < role->count &&
 		   bytes_order(key_of(role->permissions[first].key), key_of(r->second)) < 0)
 		first++;
@@ -355,7 +376,8 @@ random_request(Fixture *fixture)
 		.option = (int32_t) random_below(fixture, 4) - (int32_t) random_below(fixture, 2),
 		.name = (uint32_t) random_below(fixture, NAMES),
 		.second = (uint32_t) random_below(fixture, KEYS),
-		.third = (uint32_t) random_below(fixture, KEYS)};
+		.third = (uint32_t) random_below(fixture, KEYS),
+		.flags = random_below(fixture, 2) == 0 ? AUTH_REPLACES_ALL : 0};
 }
 
 static Status
@@ -364,9 +386,9 @@ apply(Fixture *fixture, const Request *r)
 	bool role = r->action == AUTH_USER_GRANT || r->action == AUTH_USER_REVOKE;
 	bool interval = r->action == AUTH_ROLE_PERMIT || r->action == AUTH_ROLE_FORBID;
 
-	return change_auth(fixture, r->action, r->option, name_of(r->name),
-					   role ? name_of(r->second) : key_of(r->second),
-					   interval ? key_of(r->third) : (Bytes){0});
+	return change_auth_with(fixture, r->flags, r->action, r->option, name_of(r->name),
+							role ? name_of(r->second) : key_of(r->second),
+							interval ? key_of(r->third) : (Bytes){0});
 }
 
 static void
@@ -403,7 +425,7 @@ as_the_rules_say(void **state)
 	fixture_destroy(fixture);
 }
 
-/* AUTH-25: a re-grant of the second of two permissions with one key adds a third. */
+/* AUTH-25: a re-grant of the second of two permissions with one key adds a third, unless flagged. */
 static void
 only_the_first_with_a_key_is_replaced(void **state)
 {
@@ -425,6 +447,15 @@ only_the_first_with_a_key_is_replaced(void **state)
 	assert_int_equal(found.permissions[0].type, 1);
 	assert_int_equal(found.permissions[1].type, 0);
 	assert_int_equal(found.permissions[2].type, 2);
+	snapshot_unpin(&snapshot);
+
+	(void) change_auth_with(fixture, AUTH_REPLACES_ALL, AUTH_ROLE_PERMIT, 1, role, bytes_of("a"),
+							bytes_of("c"));
+	snapshot = fixture_snapshot(fixture);
+	assert_int_equal(auth_find_role(&snapshot, role, &arena, &found), RUSD_OK);
+	assert_int_equal(found.permission_count, 2);
+	assert_int_equal(found.permissions[1].type, 1);
+	expect_bytes(found.permissions[1].range_end, bytes_of("c"));
 	arena_destroy(&arena);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);

@@ -11,6 +11,7 @@
 #include "api/rpc/rpc.h"
 #include "api/services/services.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/root.h"
 #include "base/utils/log.h"
 #include "storage/store/auth.h"
 
@@ -325,7 +326,8 @@ auth_body_of(const AuthEntry *change)
 					   .option = change->option,
 					   .name_length = (uint32_t) change->name.length,
 					   .second_length = (uint32_t) change->second.length,
-					   .third_length = (uint32_t) change->third.length};
+					   .third_length = (uint32_t) change->third.length,
+					   .flags = change->flags};
 }
 
 static Status
@@ -379,6 +381,24 @@ change_with_hash(RpcCall *call)
 	return auth_propose_change(call, &change.entry);
 }
 
+static bool
+grants_replace_all(const Rpc *rpc)
+{
+	return atomic_load(&rpc->shm->root->level) >= LEVEL_REPLACES_ALL;
+}
+
+static Status
+propose_grant(RpcCall *call, AuthEntry *grant)
+{
+	SharedSnapshot *shared;
+	/* A lagging member must not use the old rule after the cluster has left it. */
+	Status status =
+		grants_replace_all(call->rpc) ? RUSD_OK : snapshot_for_read(call, false, &shared);
+
+	grant->flags = grants_replace_all(call->rpc) ? AUTH_REPLACES_ALL : 0;
+	return status == RUSD_OK ? auth_propose_change(call, grant) : status;
+}
+
 /* The handler of all methods that change users or roles. */
 Status
 auth_change(RpcCall *call)
@@ -389,6 +409,8 @@ auth_change(RpcCall *call)
 
 	if (status != RUSD_OK)
 		return status;
+	if (change.entry.action == AUTH_ROLE_PERMIT)
+		return propose_grant(call, &change.entry);
 	/*
 	 * If the new password of a user is empty, the hash is empty too, and then no password matches it
 	 * (AUTH-14).

@@ -2,9 +2,9 @@
  * role.c
  *	  Reads the permissions of a role from its record, to grant them in another cluster.
  *
- * A role may have two permissions for one range, such as read and write.  But a grant replaces the
- * type of the first permission with the same key if the range matches too (AUTH-25), so the second
- * grant must include the first.
+ * A role may have two permissions for one range, such as read and write.  They are granted without
+ * AUTH_REPLACES_ALL.  Such a grant still replaces the type of the first permission with the same key
+ * if the range matches too (AUTH-25), so the second grant must include the first.
  *
  * src/backend/backup/restore/role.c
  */

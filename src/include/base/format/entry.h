@@ -60,7 +60,7 @@ typedef enum EntryKind
  * after all members know a higher one (consensus/announce.c).  Before that, nobody proposes the kinds of entries that need the
  * higher level (`since` in entrylist.h).
  */
-#define RUSD_LEVEL 19
+#define RUSD_LEVEL 20
 /*
  * The level at which a cluster may have a witness.  Below it some member would take the witness for a
  * learner.
@@ -80,6 +80,8 @@ typedef enum EntryKind
 #define LEVEL_RESTRICTIONS 18
 /* The level from which WAL parts state their level (format/part.h). */
 #define LEVEL_IN_PARTS 19
+/* The level from which a client's grant has AUTH_REPLACES_ALL. */
+#define LEVEL_REPLACES_ALL 20
 /*
  * RUSD_VERSION holds the level, or this number if that is higher: the log may have batches that take
  * more than a quarter of a segment.  Older programs would take one at the end of the log for a write
@@ -408,6 +410,13 @@ typedef enum AuthAction
 	AUTH_ACTION_END
 } AuthAction;
 
+/*
+ * An AUTH_ROLE_PERMIT replaces every permission for its range, and does not follow etcd's rule
+ * (AUTH-25).  The store's level cannot decide this: restores and migrations apply etcd's grants and
+ * old entries at the newest level.
+ */
+#define AUTH_REPLACES_ALL 1
+
 /* Three strings follow, the name first.  The other two depend on the action. */
 typedef struct EntryAuth
 {
@@ -416,7 +425,7 @@ typedef struct EntryAuth
 	uint32_t name_length;
 	uint32_t second_length;
 	uint32_t third_length;
-	uint32_t reserved;
+	uint32_t flags; /* AUTH_REPLACES_ALL */
 } EntryAuth;
 
 /* A decoded entry of kind AUTH.  Its strings point into the payload. */
@@ -424,6 +433,7 @@ typedef struct AuthEntry
 {
 	AuthAction action;
 	int32_t option;
+	uint32_t flags;
 	Bytes name;
 	Bytes second;
 	Bytes third;
@@ -439,6 +449,7 @@ entry_auth(const EntryBody *body)
 
 	return (AuthEntry){.action = (AuthAction) auth->action,
 					   .option = auth->option,
+					   .flags = auth->flags,
 					   .name = {name, auth->name_length},
 					   .second = {second, auth->second_length},
 					   .third = {second + auth->second_length, auth->third_length}};

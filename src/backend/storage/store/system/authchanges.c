@@ -285,16 +285,30 @@ role_is_same(const AuthPermission *permission, const AuthEntry *entry)
 		   compare_bytes(permission->range_end, entry->third) == 0;
 }
 
+/* Removes the permissions for the entry's range, from position `from` on. */
+static void
+remove_same(AuthRole *role, const AuthEntry *entry, uint32_t from)
+{
+	uint32_t kept = from;
+
+	for (uint32_t i = from; i < role->permission_count; i++)
+	{
+		if (!role_is_same(&role->permissions[i], entry))
+			role->permissions[kept++] = role->permissions[i];
+	}
+	role->permission_count = kept;
+}
+
 /*
- * Adds the permission after all permissions that have the same key.  But if the first permission
- * with this key already has the same range, no permission is added, and the type of the first one
- * is changed (AUTH-25).
+ * Replaces the permissions for the entry's range, or adds one after all that have the same key.
+ * Without AUTH_REPLACES_ALL, only the first permission with this key can be replaced (AUTH-25).
  */
 static Status
 permit(const AuthChange *change, AuthRole *role)
 {
 	const AuthEntry *entry = &change->entry;
 	AuthPermission added = {.type = entry->option, .key = entry->second, .range_end = entry->third};
+	bool replaces_all = (entry->flags & AUTH_REPLACES_ALL) != 0;
 	uint32_t count = role->permission_count;
 	AuthPermission *permissions;
 	uint32_t first = 0;
@@ -302,9 +316,14 @@ permit(const AuthChange *change, AuthRole *role)
 
 	while (first < count && compare_bytes(role->permissions[first].key, added.key) < 0)
 		first++;
-	if (first < count && role_is_same(&role->permissions[first], entry))
+	for (place = first;
+		 place < count && compare_bytes(role->permissions[place].key, added.key) == 0; place++)
 	{
-		role->permissions[first].type = added.type;
+		if (!role_is_same(&role->permissions[place], entry) || (place > first && !replaces_all))
+			continue;
+		role->permissions[place].type = added.type;
+		if (replaces_all)
+			remove_same(role, entry, place + 1);
 		/*
 		 * The old type is not compared: a restore merges duplicates of a range, and a replay must
 		 * still reach the same verdicts.
@@ -312,9 +331,6 @@ permit(const AuthChange *change, AuthRole *role)
 		return added.type == PERMISSION_READWRITE ? RUSD_OK
 												  : restrict_role(change->store, entry->name);
 	}
-	for (place = first;
-		 place < count && compare_bytes(role->permissions[place].key, added.key) == 0; place++)
-		;
 	permissions = arena_alloc(change->arena, (count + 1) * sizeof(added));
 	if (permissions == NULL)
 		return RUSD_NO_MEMORY;
@@ -346,24 +362,20 @@ auth_role_permit(AuthChange *change, Status *verdict)
 static Status
 auth_role_forbid(AuthChange *change, Status *verdict)
 {
-	uint32_t kept = 0;
+	uint32_t count;
 	AuthRole role;
 	Status status = find_role(change, &role, verdict);
 
 	if (status != RUSD_OK || *verdict != RUSD_OK)
 		return status;
 	/* There may be several permissions for the same range (AUTH-25).  Remove all of them. */
-	for (uint32_t i = 0; i < role.permission_count; i++)
-	{
-		if (!role_is_same(&role.permissions[i], &change->entry))
-			role.permissions[kept++] = role.permissions[i];
-	}
-	if (kept == role.permission_count)
+	count = role.permission_count;
+	remove_same(&role, &change->entry, 0);
+	if (role.permission_count == count)
 	{
 		*verdict = RUSD_PERMISSION_NOT_GRANTED;
 		return RUSD_OK;
 	}
-	role.permission_count = kept;
 	status = restrict_role(change->store, change->entry.name);
 	return status == RUSD_OK ? write_role(change, &role) : status;
 }

@@ -11,6 +11,7 @@ import http.client
 import json
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
@@ -21,6 +22,7 @@ import pytest
 
 import alone
 import txns
+from certs import Authority
 from cluster import Cluster
 from node import DEDICATED, PATIENCE, POOLED, SLOW_WRITES, Client, Node, defined, error_of, standing_still, wait_bootstrapped, wait_until
 from otlp import PARENT, Collector, traceparent, tracing_flags
@@ -277,3 +279,69 @@ def test_flags(program, collector, directory):
         one_span(client, 2)
         collector.wait(2)
         assert node.logged("must be between 0 and 1000000") and {span.trace for span in collector.spans} == {2}
+
+
+# ---- TLS and credentials ----
+
+def otlp(**variables):
+    return {"OTEL_EXPORTER_OTLP_" + name: value for name, value in variables.items()}
+
+
+def tls_collector(authority, clients=None, address=None, **names):
+    cert, key = (pathlib.Path(path).read_bytes() for path in authority.issue("collector", **(names or {"ip": "127.0.0.1"})))
+    return Collector(address, grpc.ssl_server_credentials([(key, cert)], clients and pathlib.Path(clients.cert).read_bytes(), bool(clients)))
+
+
+def is_exported(program, collector, environment, *flags):
+    before = len(collector.spans)
+    with Node(program, [*tracing_flags(collector.address), *flags], environment) as node:
+        one_span(Client(node.endpoint).connect(), 1)
+        wait_until(lambda: node.metrics()[EXPORTED] + node.metrics()[DROPPED] == 1, "the export ends")
+        if len(collector.spans) == before:
+            node.tells(FAILS, "the failure is logged")
+    return len(collector.spans) > before
+
+
+def test_tls(program, directory):
+    ca, other = Authority(directory, "ca"), Authority(directory, "other")
+    (cert, key), (wrong_cert, wrong_key) = ca.issue("member"), other.issue("member")
+    pair = otlp(CLIENT_CERTIFICATE=cert, CLIENT_KEY=key)
+    with tls_collector(ca, clients=ca) as collector:
+        assert is_exported(program, collector, otlp(CERTIFICATE=" %s " % os.path.relpath(ca.cert), TRACES_CERTIFICATE="") | pair)
+        assert is_exported(program, collector, otlp(CERTIFICATE=other.cert, CLIENT_CERTIFICATE=wrong_cert, CLIENT_KEY=wrong_key, INSECURE="true",
+                                                    TRACES_CERTIFICATE=ca.cert, TRACES_CLIENT_CERTIFICATE=cert, TRACES_CLIENT_KEY=key))
+        assert is_exported(program, collector, pair | {"SSL_CERT_FILE": ca.cert})
+        assert not is_exported(program, collector, otlp(CERTIFICATE=ca.cert))
+        assert not is_exported(program, collector, otlp(CERTIFICATE=other.cert) | pair)
+    with tls_collector(ca, dns="elsewhere.example") as collector:
+        assert not is_exported(program, collector, otlp(CERTIFICATE=ca.cert))
+    with tls_collector(ca, address="unix://%s/collector" % directory, dns="localhost") as collector:
+        assert is_exported(program, collector, otlp(ENDPOINT="https://localhost") | {"SSL_CERT_FILE": ca.cert})
+
+
+@pytest.mark.parametrize("variables", [dict(CERTIFICATE="missing"), dict(TRACES_CERTIFICATE="/dev/null"), dict(CLIENT_KEY="missing"), dict(INSECURE="false"),
+                                       dict(TRACES_CLIENT_CERTIFICATE="missing"), dict(ENDPOINT="http://localhost", TRACES_ENDPOINT="HTTPS://localhost")], ids=str)
+def test_no_plaintext(program, collector, variables):
+    """[tracing-4] The member still starts."""
+    assert not is_exported(program, collector, otlp(**variables), "--strict-security")
+
+
+def test_plaintext_and_headers(program, collector):
+    assert is_exported(program, collector, otlp(ENDPOINT="http://localhost", INSECURE="false", TRACES_INSECURE="TRUE", HEADERS="general=1",
+                                                TRACES_HEADERS=" Authorization = Bearer%20a=b ,no value,line=a%0Ab,x-tenant=7"))
+    assert collector.headers == {"authorization": "Bearer a=b", "x-tenant": "7"}
+
+
+def test_tls_files_are_read_again(program, directory):
+    ca, path = Authority(directory, "ca"), os.path.join(directory, "later.crt")
+    environment = otlp(CERTIFICATE=path, HEADERS="secret")
+    with tls_collector(ca) as collector, Node(program, tracing_flags(collector.address), environment) as node:
+        node.tells("cannot use the TLS settings in OTEL_EXPORTER_OTLP_", "the missing file is logged")
+        shutil.copy(ca.cert, path)
+        client = Client(node.endpoint).connect()
+        wait_until(lambda: one_span(client, 1) or collector.spans, "a span arrives", every=0.5)
+        assert node.logged("ignoring an item of OTEL_EXPORTER_OTLP_HEADERS") and not node.logged("secret")
+    os.remove(path)
+    done = subprocess.run([program, "--check-config", "--data-dir", directory + "/data", *tracing_flags(collector.address)], env=os.environ | environment,
+                          capture_output=True, text=True, check=True)
+    assert "later.crt" in done.stderr

@@ -98,7 +98,8 @@ fuzz_collector(Bytes input)
 	Check(write(ends[1], input.data, input.length) >= 0 && shutdown(ends[1], SHUT_WR) == 0);
 	stream_plain(&stream, ends[0]);
 	Check(net_link_connect("collector", false, TRACER_RESPONSE_BYTES, &link) == RUSD_OK);
-	status = tracer_call(&stream, link, (Bytes){(const uint8_t *) "\n", 2}, SPANS, &rejected);
+	status = tracer_call(&stream, link, &(TracerSecurity){0}, (Bytes){(const uint8_t *) "\n", 2},
+						 SPANS, &rejected);
 	Check(status != RUSD_TIMEOUT && rejected <= SPANS);
 	Check((status == RUSD_OK && rejected == 0) || stream.error[0] != '\0');
 	net_link_destroy(link);

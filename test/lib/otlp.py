@@ -51,13 +51,17 @@ class Span(NamedTuple):
 class Sink:
     """Accepts every request without decoding it."""
 
-    def __init__(self, address: str | None = None) -> None:
+    def __init__(self, address: str | None = None, credentials: Any = None) -> None:
         self.address = address or "127.0.0.1:%d" % free_ports(1)[0]
+        self.credentials = credentials
 
     def __enter__(self) -> Any:
         handler = grpc.unary_unary_rpc_method_handler(lambda request, context: self.export(request, context))
         self.server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler(SERVICE, {"Export": handler})])
-        self.server.add_insecure_port(self.address)
+        if self.credentials is None:
+            self.server.add_insecure_port(self.address)
+        else:
+            self.server.add_secure_port(self.address, self.credentials)
         self.server.start()
         return self
 
@@ -69,17 +73,19 @@ class Sink:
 
 
 class Collector(Sink):
-    def __init__(self, address: str | None = None) -> None:
-        super().__init__(address)
+    def __init__(self, address: str | None = None, credentials: Any = None) -> None:
+        super().__init__(address, credentials)
         try:
             self.types = importlib.import_module("opentelemetry.proto.collector.trace.v1.trace_service_pb2")
         except ModuleNotFoundError:
             missing("opentelemetry-proto (make otlp)")
         self.spans: list[Span] = []
         self.received = b""
+        self.headers: dict[str, str] = {}
 
     def export(self, request: bytes, context: Any) -> bytes:
         self.received += request
+        self.headers = dict(context.invocation_metadata())
         self.spans += [Span(span.name, int.from_bytes(span.trace_id, "big"), scope.scope.name, values(part.resource.attributes), values(span.attributes), span)
                        for part in self.types.ExportTraceServiceRequest.FromString(request).resource_spans
                        for scope in part.scope_spans for span in scope.spans]

@@ -28,11 +28,13 @@ settings_load(void)
 bool
 settings_check(void)
 {
+	static TracerSecurity security;
 	bool is_valid;
 
 	(void) members_file_load();
 	is_valid = logging_check() && settings_load() && tls_contexts_check() && bootstrap_check();
-	(void) tracer_configure();
+	if (tracer_configure())
+		tracer_security_load(&security, false);
 	config_print_settings();
 	if (root_password_hash() != NULL && *config.root_password_file == '\0')
 		printf("root-password=(not shown)  # variable\n");

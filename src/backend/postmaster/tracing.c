@@ -50,15 +50,18 @@ does_not_return static void
 tracer_run(pid_t parent)
 {
 	TraceRing *ring = trace_ring;
+	TracerSecurity security = {0};
 
 	trace_ring = NULL; /* or child_detach() would unmap it */
 	child_detach("tracer", parent);
 	waiting_channel_close(false, false);
 	tls_contexts_keep(TLS_NO_SIDE);
 	process_title("tracer");
+	/* Only here, so that no other process has the key.  Restarts do not repeat the warnings. */
+	tracer_security_load(&security, atomic_load(&ring->is_failing) != 0);
 	confine(CONFINE_TRACER);
 	process_erase_environment();
-	tracer_main(ring);
+	tracer_main(ring, &security);
 }
 
 static void

@@ -1,6 +1,6 @@
 /*
  * tracer.c
- *	  The tracer process: sends the ring's records to a collector, by OTLP over plaintext gRPC.
+ *	  The tracer process: sends the ring's records to a collector, by OTLP over gRPC.
  *
  * src/backend/monitoring/tracing/tracer.c
  */
@@ -33,10 +33,11 @@ typedef struct CollectorAddress
 typedef struct Tracer
 {
 	TraceRing *ring;
+	const TracerSecurity *security;
 	CollectorAddress address;
 	Stream stream;
 	NetLink *link; /* NULL: not connected */
-	bool lookup_failed;
+	bool must_restart;
 	uint64_t overdue; /* the ring's head, at least an interval ago */
 	uint64_t seen_head;
 	int64_t seen_ns;
@@ -99,6 +100,28 @@ tracer_configure(void)
 /* ---- the collector ---- */
 
 static Status
+connect_address(Tracer *tracer, const struct addrinfo *at, int64_t deadline)
+{
+	const OutboundWait wait = {.deadline = outbound_address_deadline(at, deadline)};
+	const CollectorAddress *address = &tracer->address;
+	const TracerSecurity *security = tracer->security;
+	Status status;
+
+	/* [tracing-4] */
+	if (security->has_tls && security->context == NULL)
+		return outbound_fail(&tracer->stream, RUSD_INVALID, security->error);
+	status = outbound_connect(&tracer->stream, at, NULL, &wait);
+	if (status != RUSD_OK || !security->has_tls)
+		return status;
+	status = outbound_handshake(&tracer->stream, security->context,
+								address->path != NULL ? address->authority : address->tcp.host,
+								"h2", &wait);
+	if (status != RUSD_OK)
+		outbound_close(&tracer->stream);
+	return status;
+}
+
+static Status
 tracer_connect(Tracer *tracer)
 {
 	const CollectorAddress *address = &tracer->address;
@@ -109,16 +132,14 @@ tracer_connect(Tracer *tracer)
 	int64_t deadline = outbound_now() + TIMEOUT_NS;
 	Status status = RUSD_IO;
 
-	tracer->lookup_failed = found == NULL;
+	tracer->must_restart = found == NULL;
 	if (found == NULL)
 		return outbound_fail(&tracer->stream, RUSD_IO, error);
 	for (const struct addrinfo *at = found; at != NULL && status != RUSD_OK; at = at->ai_next)
-		status =
-			outbound_connect(&tracer->stream, at, NULL,
-							 &(OutboundWait){.deadline = outbound_address_deadline(at, deadline)});
+		status = connect_address(tracer, at, deadline);
 	resolve_free(found);
-	if (status != RUSD_OK || net_link_connect(address->authority, false, TRACER_RESPONSE_BYTES,
-											  &tracer->link) == RUSD_OK)
+	if (status != RUSD_OK || net_link_connect(address->authority, tracer->security->has_tls,
+											  TRACER_RESPONSE_BYTES, &tracer->link) == RUSD_OK)
 		return status;
 	outbound_close(&tracer->stream);
 	return outbound_fail(&tracer->stream, RUSD_NO_MEMORY, "out of memory");
@@ -138,7 +159,7 @@ await_result(Stream *stream, NetLink *link, const LinkCall *call, LinkCallResult
 			return outbound_fail(stream, RUSD_TIMEOUT, OUTBOUND_TIMED_OUT);
 		is_late = outbound_now() >= wait.deadline;
 		status = outbound_exchange(stream, link, &wait);
-		if (status != RUSD_TIMEOUT && !net_link_is_established(link) &&
+		if (status != RUSD_TIMEOUT && !stream->has_tls && !net_link_is_established(link) &&
 			(status != RUSD_OK || net_link_is_closed(link)))
 			return outbound_fail(stream, RUSD_IO, "the collector does not speak gRPC without TLS");
 		if (status != RUSD_OK)
@@ -148,9 +169,10 @@ await_result(Stream *stream, NetLink *link, const LinkCall *call, LinkCallResult
 }
 
 Status
-tracer_call(Stream *stream, NetLink *link, Bytes request, uint64_t spans, uint64_t *rejected)
+tracer_call(Stream *stream, NetLink *link, const TracerSecurity *security, Bytes request,
+			uint64_t spans, uint64_t *rejected)
 {
-	LinkCall *call = link_call_open(link, EXPORT_PATH, NULL, 0);
+	LinkCall *call = link_call_open(link, EXPORT_PATH, security->headers, security->header_count);
 	LinkCallResult result;
 	Bytes response;
 	uint8_t *space;
@@ -191,7 +213,8 @@ send_batch(Tracer *tracer)
 		is_reused = tracer->link != NULL;
 		if (!is_reused && tracer_connect(tracer) != RUSD_OK)
 			break;
-		status = tracer_call(&tracer->stream, tracer->link, request, spans, &rejected);
+		status =
+			tracer_call(&tracer->stream, tracer->link, tracer->security, request, spans, &rejected);
 		if (status == RUSD_OK && rejected < spans)
 			return rejected;
 		net_link_destroy(tracer->link);
@@ -256,25 +279,29 @@ wakeup_handler(int signal_number)
 }
 
 void
-tracer_main(TraceRing *ring)
+tracer_main(TraceRing *ring, const TracerSecurity *security)
 {
 	const struct timespec interval = {.tv_sec = INTERVAL_S};
 	Tracer *tracer = LARGE_STATIC(Tracer);
 	sigset_t wakeable;
 
 	tracer->ring = ring;
+	tracer->security = security;
 	(void) parse_address(config.distributed_tracing_address, &tracer->address);
 	sigaction(SIGURG, &(struct sigaction){.sa_handler = wakeup_handler}, NULL);
 	sigprocmask(SIG_BLOCK, NULL, &wakeable);
 	sigdelset(&wakeable, SIGURG);
 	atomic_fetch_add(&ring->spans_dropped, atomic_exchange(&ring->spans_in_flight, 0));
-	/* The sandbox hides resolver files that were replaced, but not from a new process. */
-	while (!tracer->lookup_failed)
+	/* The sandbox hides TLS files and replaced resolver files, but not from a new process. */
+	while (!tracer->must_restart)
 	{
 		bool has_more = fill_batch(tracer);
 
 		if (tracer->batch.spans > 0 && !export_batch(tracer))
+		{
+			tracer->must_restart |= security->has_tls;
 			(void) ppoll(NULL, 0, &interval, NULL);
+		}
 		else if (!has_more)
 			(void) ppoll(NULL, 0, &interval, &wakeable);
 	}

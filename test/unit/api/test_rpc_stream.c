@@ -197,6 +197,7 @@ test_stream_and_what_goes_on_meanwhile(void **state)
 
 	(void) state;
 	put_many(300, "");
+	config.max_request_bytes = 16384;
 	revision = store_root(fixture->store)->revision;
 	request.key = data_of(bytes_of("k"));
 	request.range_end = data_of(bytes_of("l"));
@@ -259,10 +260,14 @@ test_compaction_spares_what_etcd_has_read(void **state)
 {
 	(void) state;
 	put_many(300, "");
-	assert_int_equal(stream_across_compaction("k0287", "k0297", 0), RUSD_OK);
-	assert_int_equal(stream_across_compaction("k0287", "l", 10), RUSD_OK);
-	assert_int_equal(stream_across_compaction("k0287", "l", 11), RUSD_COMPACTED);
-	assert_int_equal(stream_across_compaction("k0287", "k0298", 0), RUSD_COMPACTED);
+	assert_int_equal(stream_across_compaction("k", "l", 0), RUSD_OK);
+	config.max_request_bytes = 16384;
+	assert_int_equal(stream_across_compaction("k", "l", 0), RUSD_COMPACTED);
+	/* Twenty keys are two messages of etcd, whatever their size. */
+	config.max_request_bytes = 1024;
+	assert_int_equal(stream_across_compaction("k0278", "k0288", 0), RUSD_OK);
+	assert_int_equal(stream_across_compaction("k0278", "l", 20), RUSD_OK);
+	assert_int_equal(stream_across_compaction("k0200", "l", 60), RUSD_COMPACTED);
 }
 
 /* A client that goes, one that is late, and a snapshot that is ended to make room. */

@@ -10,6 +10,7 @@
 #include "base/ipc/control.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
+#include "base/utils/config.h"
 
 /* ==== what Range and RangeStream have in common ==== */
 
@@ -260,7 +261,7 @@ kv_range(RpcCall *call)
 #define STREAM_TAIL_MAX (HEADER_MAX + RANGE_TAIL_MAX)
 /* If the buffer has room for fewer bytes than this, the stream does not try to write a key. */
 #define ROOM_MIN 256
-/* etcd reads this many keys before its first message, so a compaction cannot end a shorter stream. */
+/* etcd's first message has this many keys, and later ones grow to --max-request-bytes (KV-54). */
 #define FIRST_CHUNK_KEYS 10
 
 typedef struct RangeStream
@@ -271,7 +272,7 @@ typedef struct RangeStream
 	int64_t revision; /* the whole stream is read at this revision (KV-56) */
 	uint64_t checked; /* change count of the root that was last checked for a compaction (KV-57) */
 	uint64_t left;    /* bytes of the keys that were not sent yet */
-	bool is_short;    /* at most FIRST_CHUNK_KEYS */
+	uint64_t spared;  /* a compaction does not end the stream within this many bytes of its end */
 	/* if a key is sent as a message of its own, how many of the key's bytes were not sent yet */
 	uint64_t of_key;
 	/*
@@ -302,7 +303,7 @@ range_stream_may_go_on(RangeStream *stream)
 		return stream->call->ending;
 	if (answer_is_ended(stream->call))
 		return RUSD_SNAPSHOT_ENDED;
-	if (change == stream->checked || stream->is_short || stream->left == 0)
+	if (change == stream->checked || stream->left <= stream->spared)
 		return RUSD_OK;
 	stream->checked = change;
 	shm_root_read(rpc->shm, &root);
@@ -438,6 +439,18 @@ range_stream_close(NetSource *source)
 
 /* ---- the call ---- */
 
+/*
+ * While a slow client receives one of etcd's messages, etcd has already read the next.  A compaction
+ * affects neither, and clients that work with etcd must not see more errors here.
+ */
+static uint64_t
+read_ahead_of_etcd(uint64_t bytes, int64_t keys)
+{
+	uint64_t first_chunk = (bytes / (uint64_t) Max(keys, 1) + 1) * FIRST_CHUNK_KEYS;
+
+	return 2 * Max(first_chunk, (uint64_t) config.max_request_bytes);
+}
+
 /* Sends a single message if the range is small. */
 static Status
 answer_stream(RpcCall *call)
@@ -453,7 +466,7 @@ answer_stream(RpcCall *call)
 
 	stream->tail_length = (size_t) (range_put_tail(at, found->more, found->count) - stream->tail);
 	stream->left = found->bytes;
-	stream->is_short = (found->more ? request->limit : found->count) <= FIRST_CHUNK_KEYS;
+	stream->spared = read_ahead_of_etcd(found->bytes, found->more ? request->limit : found->count);
 	length = stream->left + stream->tail_length;
 	if (length > SMALL_ANSWER)
 		status = snapshot_keep(call, stream->range.measuring.shared);

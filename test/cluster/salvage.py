@@ -30,7 +30,7 @@ import pytest
 
 from cluster import Cluster
 from crc import crc32c
-from node import PATIENCE, Client, Node, check, error_of, free_ports, kill_together, missing, noise, wait_until
+from node import PATIENCE, Client, Node, check, error_of, free_ports, kill_together, missing, noise, wait_bootstrapped, wait_until
 from tiers import amounts
 
 pytestmark = pytest.mark.slow
@@ -588,6 +588,8 @@ def test_forced_member_with_a_bucket(world: World, fault: str) -> None:
             wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "the keys are archived", every=0.1)
 
     with Node(world.server, FLAGS + archiving) as node:
+        # An absent member would delay the history ID, and with it the archive.
+        wait_bootstrapped(node)
         # Forcing begins a new history only if it removes a member.
         world.must("--endpoints", node.endpoint, "member", "add", "absent", "--learner", "--peer-urls=http://127.0.0.1:%d" % free_ports(1)[0])
         write(node, b"early")
@@ -616,6 +618,42 @@ def test_forced_member_with_a_bucket(world: World, fault: str) -> None:
     check(report["status"] == "lossless" or fault == "whole-wal", str(report))
     with world.restored(report["backup"]) as node, connect(node) as client:
         assert sorted(keys_of(client)) == [b"early", b"forced", b"later"]
+
+
+@pytest.mark.parametrize("archives", [False, True], ids=["plain", "archiving"])
+def test_forced_survivor_with_its_new_members(world: World, archives: bool) -> None:
+    """Only the survivor's WAL, which is lost, shows that it has left the history of its checkpoint."""
+    flags = FLAGS + ["--initial-cluster-state=auto"]
+    if archives:
+        flags += ["--archive-remote=" + tempfile.mkdtemp(dir=world.top), "--rclone-program=" + (shutil.which("rclone") or missing("rclone"))]
+    with Cluster(world.server, 3, flags=flags) as cluster:
+        survivor, *others = members = list(cluster.members.values())
+        cluster.start()
+        cluster.all_write(b"early")
+        for member in members:
+            member.stop()
+        former = [world.copy(member.data) for member in others]
+        for member in others:
+            shutil.rmtree(member.data)
+        survivor.flags = survivor.flags + ["--force-new-cluster"]
+        cluster.start()
+        wait_until(lambda: not any(member.status().isLearner for member in others), "the new members vote")
+        cluster.all_write(b"forced")
+        cluster.hashes_agree()
+        for member in others:
+            member.stop()
+        survivor.stop(signal.SIGKILL)
+        forced, *new = [world.copy(member.data) for member in members]
+    for segment in pathlib.Path(forced).glob("member/wal/0*-*"):
+        overwrite(segment, 4096, bytes(segment.stat().st_size - 4096))
+    for directories in [forced, *new], [*new, forced]:
+        report = world.salvage(directories)
+        check(report["status"] == "lossless", str(report))
+    with world.restored(report["backup"]) as node, connect(node) as client:
+        check({b"early", b"forced"} <= set(keys_of(client)), "a write is lost")
+    # These two are a majority of the former cluster, which lacks the later write.
+    report = world.salvage([forced, *former])
+    check("another history" in report.get("error", ""), str(report))
 
 
 def test_careless_operator(world: World) -> None:

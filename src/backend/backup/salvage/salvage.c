@@ -15,6 +15,7 @@
 #include "base/utils/config.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
+#include "bootstrap/datadir/lineagefile.h"
 #include "salvage_int.h"
 #include "storage/store/system.h"
 
@@ -86,18 +87,38 @@ voter_of(const Salvage *salvage, const Directory *directory)
 	return &salvage->journal.voters[directory - salvage->directories];
 }
 
-/* [salvage-7] Forcing changes the history long before a checkpoint shows it. */
+static void
+fork_lineage(RootHistory *lineage, uint64_t id)
+{
+	lineage->parent = lineage->id;
+	lineage->id = id;
+}
+
+/*
+ * [salvage-7] Forcing changes the history long before a checkpoint shows it.  If the WAL has lost
+ * that entry, archive/lineage remains.  It no longer has the new ID once the archiver has run.
+ */
 static bool
 read_current_lineage(const Salvage *salvage, Directory *directory, RootHistory *lineage)
 {
 	const Voter *voter = voter_of(salvage, directory);
+	Lineage file = lineage_file_load(directory->view.data);
+	const RootState *root = &directory->checkpoints->control.root;
+	bool has_lost_fork;
 
 	if (directory->checkpoint_count == 0 || !read_lineage(directory->checkpoints, lineage))
 		return false;
+	has_lost_fork = lineage_forced_since(
+		&file, (LogPosition){term_untagged(root->applied_term), root->applied_index});
 	for (size_t i = 0; i < voter->history_count; i++)
 		if (voter->histories[i].entry.action == HISTORY_FORK &&
-			voter->histories[i].index > directory->checkpoints->control.root.applied_index)
-			lineage->id = voter->histories[i].entry.value;
+			voter->histories[i].index > root->applied_index)
+		{
+			fork_lineage(lineage, voter->histories[i].entry.value);
+			has_lost_fork &= voter->histories[i].index <= file.forced_after.index;
+		}
+	if (has_lost_fork)
+		fork_lineage(lineage, file.forced_id);
 	return true;
 }
 
@@ -111,6 +132,10 @@ lineages_differ(const Salvage *salvage, Directory *a, Directory *b)
 		return false;
 	if (one.id == 0 && other.id == 0 && one.provisional != 0 && other.provisional != 0 &&
 		one.provisional != other.provisional)
+		return true;
+	/* The ID after a forcing is unknown, but the other member must have left the same history. */
+	if (((one.id == 0 && one.parent != 0) || (other.id == 0 && other.parent != 0)) &&
+		one.parent != other.parent)
 		return true;
 	return one.origin != other.origin || (one.id != 0 && other.id != 0 && one.id != other.id);
 }

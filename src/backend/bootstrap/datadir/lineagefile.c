@@ -48,6 +48,12 @@ lineage_forced(Lineage former, uint64_t id, LogPosition after)
 	return former;
 }
 
+bool
+lineage_forced_since(const Lineage *lineage, LogPosition position)
+{
+	return lineage->forced_after.index != 0 && logpos_compare(position, lineage->forced_after) <= 0;
+}
+
 void
 lineage_note_parent(Lineage *lineage, uint64_t id, uint64_t parent)
 {

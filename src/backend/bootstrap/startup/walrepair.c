@@ -42,10 +42,10 @@ read_without_control(FileOps *fs, ControlRecord *control, WalState *state)
 static bool
 precedes_forcing(FileOps *fs, const NodeRecovered *found)
 {
-	LogPosition forced_after = lineage_file_load(fs).forced_after;
-	LogPosition start = {term_untagged(found->applied_term), found->applied_index};
+	Lineage lineage = lineage_file_load(fs);
 
-	return forced_after.index != 0 && logpos_compare(start, forced_after) <= 0;
+	return lineage_forced_since(
+		&lineage, (LogPosition){term_untagged(found->applied_term), found->applied_index});
 }
 
 /* Returns why the member must not replace its WAL, or NULL. */

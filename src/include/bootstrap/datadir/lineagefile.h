@@ -43,9 +43,11 @@ StaticAssert(sizeof(Lineage) == 672, "disk format");
 extern void lineage_add(Lineage *lineage, Replaced entry);
 /* Returns the record of the history `id`, which forcing begins after that position. */
 extern Lineage lineage_forced(Lineage former, uint64_t id, LogPosition after);
+/* Did a forcing follow this untagged position? */
+extern bool lineage_forced_since(const Lineage *lineage, LogPosition position);
 /* Completes that record, if it belongs to the history `id`. */
 extern void lineage_note_parent(Lineage *lineage, uint64_t id, uint64_t parent);
-/* Both warn of failures.  Without its record, a history replaces nothing, which is safe. */
+/* Both warn of failures.  Without its record, a history replaces nothing in an archive. */
 extern Lineage lineage_file_load(FileOps *fs);
 extern bool lineage_file_save(FileOps *fs, Lineage lineage);
 

@@ -273,6 +273,30 @@ def test_lost_quorum(options) -> None:
             check(pods.settle() == before, "the request was applied twice")
 
 
+@pytest.mark.inject
+def test_forced_lone_seed(options) -> None:
+    """The other founders vanish before they join.  A first attempt cannot record itself."""
+    with Pods(options, 3, election_ms=TIMERS_MS) as pods:
+        seed, *others = pods.all
+        force = ["force-new-cluster", "--data-dir", seed.data]
+        seed.environment = {"RUSD_INJECT": "founder-before-wal=wait"}
+        pods.launch(*pods.all)
+        wait_until(seed.is_held, "the seed bootstraps")
+        for m in others:
+            lose_volume(m)
+        seed.inject("")
+        wait_bootstrapped(seed)
+        check(page(seed, "/readyz")[0] != 200, "the seed serves alone")
+        os.makedirs(obstacle := seed.stored + "/archive/lineage.new")
+        pods.refuses("archive/lineage could not be written", *force)
+        shutil.rmtree(obstacle, ignore_errors=True)
+        pods.must(*force)
+        wait_until(lambda: pods.poll("put", "k", "v", at=[seed]).returncode == 0, "the seed serves", every=0.1)
+        check("already the only voter" in pods.must(*force), "a member that serves is forced again")
+        pods.launch(*others)
+        pods.settle()
+
+
 def test_stopped_survivors(options) -> None:
     """Forcing a stopped survivor, of which there are two."""
     with Pods(options, 5, election_ms=TIMERS_MS) as pods:

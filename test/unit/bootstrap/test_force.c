@@ -96,7 +96,8 @@ one_of_several_is_alone(void **state)
 		uint64_t entries = 3 + (ids[own] == 9);
 
 		assert_int_equal(
-			node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)), RUSD_OK);
+			node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+			RUSD_OK);
 		assert_int_equal(removed, 3);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
 		assert_true(shm->recovered->hard_state.term > term);
@@ -104,7 +105,8 @@ one_of_several_is_alone(void **state)
 		sim_disk_power_cut(disk);
 		assert_int_equal(node_start(shm, &disk->ops, NULL, message, sizeof(message)), RUSD_OK);
 		assert_int_equal(
-			node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)), RUSD_OK);
+			node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+			RUSD_OK);
 		assert_int_equal(removed, 0);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
 		sim_disk_destroy(disk);
@@ -139,8 +141,9 @@ what_is_not_known_to_be_committed_counts(void **state)
 	shm->recovered->changes[0] = raft_change_of_entry(3, add.payload);
 	shm->recovered->change_count = 1;
 	shm->recovered->hard_state.commit_index = 2;
-	assert_int_equal(node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)),
-					 RUSD_OK);
+	assert_int_equal(
+		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+		RUSD_OK);
 	assert_int_equal(removed, 2);
 	expect_alone(shm->recovered, 3, 5);
 	assert_int_equal(shm->recovered->last_term, 5);
@@ -172,8 +175,9 @@ a_pending_removal_is_committed(void **state)
 	shm->recovered->changes[0] = raft_change_of_entry(3, removal.payload);
 	shm->recovered->change_count = 1;
 	shm->recovered->hard_state.commit_index = 2;
-	assert_int_equal(node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)),
-					 RUSD_OK);
+	assert_int_equal(
+		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+		RUSD_OK);
 	assert_int_equal(removed, 1);
 	expect_alone(shm->recovered, 3, 4);
 	sim_disk_destroy(disk);
@@ -190,8 +194,9 @@ who_is_no_member_is_refused(void **state)
 	uint32_t removed;
 
 	(void) state;
-	assert_int_equal(node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)),
-					 RUSD_INVALID);
+	assert_int_equal(
+		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+		RUSD_INVALID);
 	assert_non_null(strstr(message, "is not among the members"));
 	sim_disk_destroy(disk);
 	shm_destroy(shm);
@@ -213,8 +218,9 @@ a_tagged_log_gets_a_new_history(void **state)
 	atomic_store(&shm->positions->applied_position, shm->recovered->commit_position);
 	assert_true(identity_read(shm, &identity) && identity.is_member);
 	shm->recovered->last_term = term_tagged(BOOTSTRAP_TERM, 7);
-	assert_int_equal(node_force_single(shm, &disk->ops, false, &removed, message, sizeof(message)),
-					 RUSD_OK);
+	assert_int_equal(
+		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
+		RUSD_OK);
 	expect_alone(shm->recovered, 3, 4);
 	assert_int_equal(shm->recovered->history_index, 4);
 	assert_true(term_is_tagged(shm->recovered->last_term));

@@ -608,7 +608,7 @@ add_fork(Force *force, uint64_t id)
 }
 
 static bool
-make_changes(Force *force, const NodeRecovered *found)
+make_changes(Force *force, const NodeRecovered *found, ForceOrigin origin)
 {
 	const RaftConfiguration *configuration = &force->configuration;
 	uint32_t own;
@@ -627,9 +627,12 @@ make_changes(Force *force, const NodeRecovered *found)
 	while (configuration->member_count > 1)
 		add_change(force, MEMBER_REMOVE,
 				   configuration->members[configuration->members[0].id == found->member_id].id);
-	/* An entry of the new term commits a removal that leaves this member alone, and ends a floor. */
-	if (force->count == 0 &&
-		(found->configuration.member_count > 1 || found->state.floor.term != 0))
+	/*
+	 * An entry of the new term commits a removal that leaves this member alone, and ends a floor.  A
+	 * lone seed needs the new history to stop waiting for its declared size [membership-6].
+	 */
+	if (force->count == 0 && (found->configuration.member_count > 1 ||
+							  found->state.floor.term != 0 || origin == FORCE_BY_REQUEST))
 	{
 		static const EntryHeader empty;
 
@@ -673,20 +676,38 @@ node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, size_t message_
 	return node_may_force(shm, fs, &(StartFacts){0}, message, message_size);
 }
 
+/* Without this record, a WAL repair could undo the forcing and discard all writes since. */
+static bool
+record_fork(const Shm *shm, FileOps *fs)
+{
+	LogPosition last = {term_untagged(shm->recovered->last_term), shm->recovered->last_index};
+
+	return lineage_file_save(fs, lineage_forced(lineage_file_load(fs), shm->incarnation, last));
+}
+
 Status
-node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed, char *message,
+node_force_single(Shm *shm, FileOps *fs, ForceOrigin origin, uint32_t *removed, char *message,
 				  size_t message_size)
 {
 	const NodeRecovered *found = shm->recovered;
 	HardState hard_state = found->hard_state;
 	Force force;
-	StartFacts facts = {.has_stale_flag = has_stale_flag,
-						.is_removed = !make_changes(&force, found)};
+	StartFacts facts = {.has_stale_flag = origin == FORCE_BY_STALE_FLAG,
+						.is_removed = !make_changes(&force, found, origin)};
+	/* A tagged term proves LEVEL_HISTORY. */
+	bool forks = force.count > 0 && term_is_tagged(found->last_term) && !FAULT(force_keeps_id);
 	Status status = RUSD_OK;
 
 	*removed = 0;
 	if (!node_may_force(shm, fs, &facts, message, message_size))
 		status = RUSD_INVALID;
+	else if (forks && !record_fork(shm, fs))
+	{
+		snprintf(message, message_size,
+				 "no new cluster was forced, because archive/lineage "
+				 "could not be written: fix the error in the server log, and try again");
+		status = RUSD_INVALID;
+	}
 	else if ((status = fence_prepare(shm, fs)) != RUSD_OK)
 		snprintf(message, message_size,
 				 "could not save the URL of the witness in order to fence it");
@@ -696,15 +717,9 @@ node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed,
 		hard_state.term = Max(hard_state.term, term_untagged(found->last_term)) + 1;
 		hard_state.vote = found->member_id;
 		*removed = force.others;
-		/* A tagged term proves LEVEL_HISTORY.  The incarnation is random, and not 0. */
-		if (term_is_tagged(found->last_term) && !FAULT(force_keeps_id))
-		{
+		/* The incarnation is random, and not 0. */
+		if (forks)
 			add_fork(&force, shm->incarnation);
-			(void) lineage_file_save(
-				fs,
-				lineage_forced(lineage_file_load(fs), shm->incarnation,
-							   (LogPosition){term_untagged(found->last_term), found->last_index}));
-		}
 		status = wal_extend(fs, found, &hard_state, force.entries, force.count);
 		if (status != RUSD_OK)
 			snprintf(message, message_size, "could not append entries to the WAL");

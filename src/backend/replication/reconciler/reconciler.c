@@ -68,6 +68,12 @@ typedef struct ForceCheck
 	} peers[START_PEERS_MAX];
 } ForceCheck;
 
+static bool
+awaits_declared_size(void)
+{
+	return atomic_load(&my_shm->root->declared) == DECLARED_FIRST;
+}
+
 static PeerFacts
 force_peer_facts(const ProbeReport *own, const ProbeReport *peer)
 {
@@ -124,6 +130,12 @@ force_gather(PageAccess *access, ForceCheck *check)
 		store_member_free(&member);
 	}
 	facts->has_majority = 2 * running > voters;
+	/* A lone seed leads and is its own majority, but neither makes it serve. */
+	if (voters == 1 && running == 1 && awaits_declared_size())
+	{
+		facts->peers[0].state = PEER_SURVIVOR;
+		facts->has_majority = false;
+	}
 	return status == RUSD_END;
 }
 
@@ -143,7 +155,8 @@ force_read_own(ForceCheck *check)
 		shm_control_read(my_shm, &control);
 		facts->lacks_store =
 			shm_store_is_missing(my_shm) || (is_known && check->own.state != PROBE_MEMBER);
-		facts->is_only_voter = is_known && control.role == ROLE_LEADER && control.voters_count == 1;
+		facts->is_only_voter = is_known && control.role == ROLE_LEADER &&
+							   control.voters_count == 1 && !awaits_declared_size();
 		if (facts->lacks_store || facts->is_only_voter)
 		{
 			StartDecision decision = start_decide(facts);

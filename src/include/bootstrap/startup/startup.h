@@ -53,15 +53,22 @@ extern Status node_start_without_store(Shm *shm, FileOps *fs, char *message, siz
  */
 extern bool node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, size_t message_size);
 
+typedef enum ForceOrigin
+{
+	FORCE_BY_FLAG,       /* changes nothing if the member is alone already */
+	FORCE_BY_STALE_FLAG, /* the previous start had the flag too, and members have joined */
+	FORCE_BY_REQUEST     /* of rusdctl force-new-cluster, which the reconciler has accepted */
+} ForceOrigin;
+
 /*
  * For --force-new-cluster (BOOT-37), after node_start(): makes this member the only one of its
  * cluster, and a voter.  The whole log counts as committed, because nobody can know which entries
  * were acknowledged.
  *
- * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID if
- * start_decide() refuses.
+ * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID, and leaves the
+ * WAL unchanged, if start_decide() refuses or the forcing cannot be recorded outside of the WAL.
  */
-extern Status node_force_single(Shm *shm, FileOps *fs, bool has_stale_flag, uint32_t *removed,
+extern Status node_force_single(Shm *shm, FileOps *fs, ForceOrigin origin, uint32_t *removed,
 								char *message, size_t message_size);
 
 /* What the postmaster knows from the previous run of the node in this process. */

@@ -111,7 +111,7 @@ typedef struct StartFacts
 	bool lacks_entries; /* a WAL repair has set them aside, and has not fetched them again */
 	bool
 		has_stale_flag; /* the previous start had --force-new-cluster too, and members have joined */
-	bool is_only_voter;
+	bool is_only_voter; /* and it serves: it does not wait for its declared size */
 
 	ArchiveState archive;
 	LogPosition archived; /* its end in the history of start_newest(), untagged; 0 if unknown */

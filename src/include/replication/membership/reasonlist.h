@@ -124,7 +124,7 @@ START_REASON(FORCE_NO_MEMBER, "force-no-member", REFUSE, "The membership in its 
 	"member <member> is not among the members of its cluster, or was removed", "use another member")
 
 START_SECTION("`rusdctl force-new-cluster`")
-START_REASON(FORCE_NEEDLESS, "force-needless", RUN, "This member leads, and no other votes", "this member is already the only voter", "")
+START_REASON(FORCE_NEEDLESS, "force-needless", RUN, "This member serves, and no other votes", "this member is already the only voter", "")
 START_REASON(FORCE_EXPIRED, "force-expired", REFUSE, "The request is older than 10 minutes",
 	"the request has expired, and the cluster may have recovered since", "if it has not, run the command again")
 START_REASON(FORCE_REMOVED, "force-removed", REFUSE, "This member was removed", "this member was removed from its cluster", "use another member, or restore from this member's directory")

@@ -27,6 +27,7 @@ archive_fail(Archive *archive, Status status, const char *name, const char *form
 						  "%.250s%s%.60s: ", archive->location, *name != '\0' ? "/" : "", name);
 	va_list arguments;
 
+	archive->needs_later_version = false;
 	va_start(arguments, format);
 	(void) vsnprintf(archive->message + length, sizeof(archive->message) - length, format,
 					 arguments);
@@ -88,8 +89,11 @@ part_load(Archive *archive, const ArchivedFile *file, bool is_whole, bool is_pre
 		return RUSD_OK;
 	status = archive_read(archive, name, 0, bytes, *part);
 	if (status == RUSD_OK && (fault = part_fault(file, *part, is_whole)) != NULL)
+	{
 		status = archive_fail(archive, fault == part_too_new ? RUSD_INVALID : RUSD_DAMAGED, name,
 							  "%s", fault);
+		archive->needs_later_version = fault == part_too_new;
+	}
 	if (status != RUSD_OK)
 	{
 		free(*part);

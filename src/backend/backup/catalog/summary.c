@@ -50,7 +50,7 @@ summary_fault(Summary *summary, const Archive *archive, Status status)
 {
 	/* [restore-17]  A later version can read such a part. */
 	bool is_unreadable = status == RUSD_IO || status == RUSD_NO_MEMORY ||
-						 (status == RUSD_INVALID && strstr(archive->message, part_too_new) != NULL);
+						 (status == RUSD_INVALID && archive->needs_later_version);
 
 	summary->has_unreadable |= is_unreadable;
 	summary->has_corrupt |= !is_unreadable;

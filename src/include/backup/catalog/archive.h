@@ -82,6 +82,7 @@ struct Archive
 	int64_t revision;
 
 	char message[ARCHIVE_MESSAGE_BYTES];
+	bool needs_later_version; /* the message is about a part that only a later version reads */
 };
 
 static inline bool

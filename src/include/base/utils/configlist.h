@@ -177,7 +177,7 @@ RUSD_PARAM_INT(warning_unary_request_duration, "warning-unary-request-duration",
 /* ---- Tracing ---- */
 RUSD_PARAM_SECTION("Tracing", false, false)
 RUSD_PARAM_BOOL(enable_distributed_tracing, "enable-distributed-tracing", false, HONOURED, FIXED, "Export OpenTelemetry traces.", "")
-RUSD_PARAM_TEXT(distributed_tracing_address, "distributed-tracing-address", STRING, "localhost:4317", "", HONOURED, FIXED, "Address of the trace collector (OTLP over gRPC, without TLS): HOST:PORT or unix:PATH.", "")
+RUSD_PARAM_TEXT(distributed_tracing_address, "distributed-tracing-address", STRING, "localhost:4317", "", HONOURED, FIXED, "Address of the trace collector (OTLP over gRPC): HOST:PORT or unix:PATH. For TLS, set OTEL_EXPORTER_OTLP_CERTIFICATE.", "")
 RUSD_PARAM_TEXT(distributed_tracing_service_name, "distributed-tracing-service-name", STRING, "etcd", "", HONOURED, FIXED, "Name of the service in traces.", "")
 RUSD_PARAM_TEXT(distributed_tracing_instance_id, "distributed-tracing-instance-id", STRING, "", "", HONOURED, FIXED, "Name of this instance in traces.", "")
 RUSD_PARAM_INT(distributed_tracing_sampling_rate, "distributed-tracing-sampling-rate", INT, 0, INT64_MIN, INT64_MAX, HONOURED, FIXED, "Traces per million calls that carry no trace context.", "")

@@ -68,7 +68,7 @@ def test_found(ctl: str, program: str) -> None:
 
 
 def test_survives(ctl: str, program: str) -> None:
-    """Kills lose at most what is said in doc/monitoring.md; a stop loses nothing."""
+    """Kills lose at most what is said in doc/reference/monitoring.md; a stop loses nothing."""
     with Node(program, QUIET) as server:
         client = Client(server.endpoint)
         for _ in range(100):

@@ -27,6 +27,8 @@ pytestmark = pytest.mark.slow
 # Each page continues with the cluster that the previous one leaves.
 PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "capacity.md#tenants", "backup.md",
          "reference/restore.md", "migration.md")
+WITNESS = "Two members and a witness"
+WITNESS = "Two members and a witness"
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
 WAIT = "```sh\nuntil [ $(rusdctl endpoint status --cluster -w table | grep -c ' ok |') = 3 ]; do sleep 1; done\n```"
@@ -217,14 +219,21 @@ def started(options) -> Iterator[Machines]:
         machines.end()
 
 
-@pytest.mark.parametrize("pages", [PAGES, ("reference/witness.md",), ("security.md",)], ids=["manual", "witness", "security"])
+@pytest.mark.parametrize("pages", [PAGES, ("security.md",)], ids=["manual", "security"])
 def test_procedures(options, pages):
-    found = sections(pages)
+    found = [(title, pieces) for title, pieces in sections(pages) if title != WITNESS]
     check(found, "the pages have nothing to run")
     with started(options) as machines:
         for title, pieces in found:
             print("# " + title)
             run_section(machines, pieces)
+
+
+def test_witness(options):
+    """It has its own cluster, whose members abbreviate the page's first command line."""
+    with started(options) as machines:
+        machines.in_full(SERVER.search(read("cluster.md"))[0])
+        run_section(machines, dict(sections(("cluster.md",)))[WITNESS])
 
 
 def test_full_store(options):

@@ -25,9 +25,7 @@ from node import PATIENCE, TOP, Failure, alive, check, children_of, free_ports, 
 pytestmark = pytest.mark.slow
 
 # Each page continues with the cluster that the previous one leaves.
-PAGES = ("cluster.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "capacity.md#tenants", "backup.md",
-         "reference/restore.md", "migration.md")
-WITNESS = "Two members and a witness"
+PAGES = ("cluster.md", "backup.md", "disaster-recovery.md", "reference/tls.md", "security.md#authentication", "capacity.md#tenants", "migration.md")
 WITNESS = "Two members and a witness"
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)

@@ -1,4 +1,4 @@
-"""Runs the "bash" blocks of doc/backup.md and doc/reference/bucket.md against MinIO, and tries wrong crypt passwords, with two versions of rclone.
+"""Runs the "bash" blocks of the manual's bucket procedures against MinIO, and tries wrong crypt passwords, with two versions of rclone.
 
 test/cluster/s3setup.py
 """
@@ -86,11 +86,13 @@ def refuses_wrong_password(shell, remote):
     del shell.environment[variable]
 
 
-def test_page(shell, minio):
+def follow_page(shell, minio, name):
     node = shell.node
-    text = "".join(pathlib.Path(TOP, "doc", name).read_text() for name in ("backup.md", "reference/bucket.md")).replace("https://s3.example.com", minio)
+    text = pathlib.Path(TOP, "doc", name).read_text().replace("https://s3.example.com", minio)
     text = re.sub("/etc/rusd|/var/tmp", str(shell.top), text).replace("/var/lib/rusd", node.data)
-    for machine, script in re.findall(r"^```bash *(\w*)\n(.*?)^```$", text, re.M | re.S):
+    blocks = re.findall(r"^```bash *(\w*)\n(.*?)^```$", text, re.M | re.S)
+    assert blocks, name
+    for machine, script in blocks:
         if not machine:
             shell.run(script)
             continue
@@ -98,6 +100,12 @@ def test_page(shell, minio):
             node.stop()
         node.flags = shlex.split(script.replace("\\\n", ""))[1:]
         node.start()
+
+
+def test_page(shell, minio):
+    node = shell.node
+    follow_page(shell, minio, "backup.md")
+    follow_page(shell, minio, "reference/bucket.md")
     refuses_wrong_password(shell, "safe2")
     stored = [json.loads(line) for line in shell.run("mc stat --json --recursive store/backups/shop/").splitlines()]
     assert stored and all("aws:kms" in one["metadata"].values() and "." not in one["name"] for one in stored)
@@ -106,11 +114,19 @@ def test_page(shell, minio):
 
     # The old archive is a source, even for a key that can only read.
     lose_volume(node)
-    shell.run("""sed -i 's/, "s3:PutObject.*Upload"//' policy.json; mc admin policy create store shop policy.json""")
+    shell.run("""sed 's/, "s3:PutObject.*Upload"//' policy.json >read.json; mc admin policy create store shop read.json""")
     assert "AccessDenied" in shell.run("rclone touch --retries=1 --s3-no-check-bucket safe:probe 2>&1 || true")
     node.flags = [AUTO, "--restore-from-archive", "--restore-source=safe:"]
     node.start()
     assert shell.run("rusdctl get orders/ --prefix --print-value-only").split() == ["first", "second"]
+
+    # A restore by hand, after which the node archives again.
+    lose_volume(node)
+    shell.run("mc admin policy create store shop policy.json")
+    follow_page(shell, minio, "disaster-recovery.md")
+    assert shell.run("rusdctl get orders/ --prefix --print-value-only").split() == ["first", "second"]
+    shell.run("""rusdctl put orders/4 fourth
+        until rusdctl snapshot changes --archive-remote safe: --initial-cluster-token shop-2 | grep orders/4; do sleep 2; done""")
 
 
 def test_wrong_password_with_a_subpath(shell, minio):

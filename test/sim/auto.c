@@ -84,6 +84,7 @@ draw_id(World *world, Host *host)
 	if (number >= SIM_MEMBERS)
 	{
 		sim_tell(world, NULL, SIM_OUT_OF_IDS, 0, 0);
+		exempt(EXEMPT_out_of_member_ids);
 		world->settled = true;
 		return;
 	}

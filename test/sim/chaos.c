@@ -373,7 +373,8 @@ chaos_crash_after_change(World *world, Member *removed)
 		if (world->members[i].state == MEMBER_UP)
 			member_end(&world->members[i], END_POWER_CUT);
 	}
-	if (removed != NULL && removed->state != MEMBER_ABSENT && !witness_is_lost(world))
+	if (removed != NULL && removed->state != MEMBER_ABSENT &&
+		!exempt_if(EXEMPT_removed_member_kept, witness_is_lost(world)))
 		removed->state = MEMBER_GONE;
 }
 

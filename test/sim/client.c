@@ -185,13 +185,13 @@ take_reply(Client *client, Member *member, const Reply *reply)
 		take_renewal(member, op, reply);
 		return;
 	}
-	if (is_unknown(member, op, reply))
+	if (exempt_if(EXEMPT_unknown_outcome, is_unknown(member, op, reply)))
 	{
 		sim_tell(world, member, SIM_UNKNOWN, client->number, op->id.sequence);
 		return;
 	}
 	index = history_find(member->history, &op->id);
-	if (is_forgotten(member, reply, index))
+	if (exempt_if(EXEMPT_forgotten_write, is_forgotten(member, reply, index)))
 	{
 		world->settled = true;
 		return;

@@ -175,7 +175,6 @@ typedef struct ModelCounts
 	uint64_t votes;  /* of witnesses */
 	uint64_t losses; /* of one part of a cluster that went on */
 	uint64_t floors;
-	uint64_t blocked; /* seeds that ended because vote floors left no majority */
 } ModelCounts;
 
 typedef struct Model

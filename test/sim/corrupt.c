@@ -177,7 +177,7 @@ corrupt_member(Member *member, const PlannedFault *fault)
 
 		/* Its old contents could bring back entries that the checkers have given up as lost. */
 		if (world->options.is_repairs && member->volume.has_forgotten &&
-			has_prefix(target.name, WAL_FOLDER "/0"))
+			exempt_if(EXEMPT_forgetful_wal_spared, has_prefix(target.name, WAL_FOLDER "/0")))
 			return;
 		repair_note_corruption(member);
 		how = corrupt_target(member->disk, fault->copies[member->number].disk, &target, &random);
@@ -260,5 +260,6 @@ corrupt_check_loss(Member *member, uint64_t position)
 					  "it starts without the WAL from position %" PRIu64 " to %" PRIu64, position,
 					  log->flushed);
 	sim_tell(member->world, member, SIM_TAIL_AMBIGUOUS, position, log->flushed);
+	exempt(EXEMPT_corruption_looks_torn);
 	member->volume.is_behind = true;
 }

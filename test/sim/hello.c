@@ -90,8 +90,10 @@ shake_hands(Member *from, Member *to, SimHello *link)
 		 * A joining member compares no histories, and may take a restored member for an empty one.  So
 		 * may any member if the restored one has lost its store, which held its origin.
 		 */
-		if (((own.is_member && !shm_store_is_missing(from->shm)) || from->history == to->history) &&
-			!from->volume.is_behind && history_is_intact(world))
+		if (!from->volume.is_behind && history_is_intact(world) &&
+			!exempt_if(EXEMPT_restored_looks_empty,
+					   from->history != to->history &&
+						   (!own.is_member || shm_store_is_missing(from->shm))))
 			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
 						  to->number + 1);
 		from->must_exit = true;
@@ -180,6 +182,7 @@ hello_delivers(Member *to, const SimParcel *parcel)
 		untagged_entries_collide(&to->log, &world->members[from].log))
 	{
 		sim_tell(world, to, SIM_UNPROTECTED, SIM_FIRST_ID + from, 0);
+		exempt(EXEMPT_forks_without_id);
 		world->settled = true;
 	}
 	return !world->settled;

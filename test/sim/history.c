@@ -263,6 +263,7 @@ history_excuses_read(const Member *member, uint64_t index)
 		(member->control.last_term == newest && term_is_tagged(newest)))
 		return false;
 	sim_tell(member->world, member, SIM_FORK_READ, index, 0);
+	exempt(EXEMPT_stale_read);
 	return true;
 }
 
@@ -282,6 +283,7 @@ history_note_message(Member *member, const RaftMessage *message)
 		history->model.members[member->number] == MODEL_NO_MEMBER)
 		return;
 	sim_tell(member->world, member, SIM_JOINS_OTHER, history->number, 0);
+	exempt(EXEMPT_empty_joins_other);
 	member->history = history;
 }
 

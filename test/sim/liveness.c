@@ -311,7 +311,8 @@ check_leadership(World *world, const Member *leader)
 		sim_violation(world, leader, "elections are bounded",
 					  "term %" PRIu64 " follows term %" PRIu64, term, liveness->first_term);
 	/* A leader that has asked the witness needs a new term to do without it. */
-	if (leader != NULL && leader->control.asked_witness)
+	if (liveness->must_stay && leader != NULL &&
+		exempt_if(EXEMPT_witness_costs_term, leader->control.asked_witness))
 		liveness->must_stay = false;
 	if (term == liveness->term && leader != NULL)
 		return;
@@ -330,7 +331,7 @@ core_has_caught_up(World *world, const Member *leader)
 {
 	const SimLiveness *liveness = &world->liveness;
 
-	for (uint32_t i = 0; i < world->member_count && is_in(liveness->core, leader->number); i++)
+	for (uint32_t i = 0; i < world->member_count; i++)
 	{
 		const Member *member = &world->members[i];
 
@@ -338,6 +339,8 @@ core_has_caught_up(World *world, const Member *leader)
 			(member->seen_applied >= liveness->commit_index &&
 			 !(member->volume.is_repairable && repair_is_pending(member))))
 			continue;
+		if (exempt_if(EXEMPT_leader_outside_core, !is_in(liveness->core, leader->number)))
+			break;
 		if (world->now > liveness->stable_at + outage_max(world))
 			sim_violation(world, member, "the core catches up", "it has applied entry %" PRIu64,
 						  member->seen_applied);

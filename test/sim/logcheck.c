@@ -400,6 +400,7 @@ restore_replaced_log(Member *member)
 	log->begin = replaced->begin;
 	member->history = replaced->history;
 	log->replaced = (ReplacedLog){0};
+	exempt(EXEMPT_snapshot_undone);
 	return true;
 }
 

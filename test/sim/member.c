@@ -613,6 +613,7 @@ member_takes_part(Member *member)
 	member->volume.has_forgotten = true;
 	world->safe_index = Min(world->safe_index, member->volume.kept_index);
 	sim_tell(world, member, SIM_FORGETS, member->volume.kept_index, 0);
+	exempt(EXEMPT_forgotten_promise);
 }
 
 void

@@ -91,6 +91,7 @@ network_note_last_voter(World *world, uint64_t term)
 	witness->has_record = true;
 	witness->record = witness->lost;
 	sim_tell(world, NULL, SIM_WITNESS_REMOUNTED, 0, 0);
+	exempt(EXEMPT_witness_remounted);
 }
 
 /* For some seconds of every twelve, until all is well. */

@@ -102,7 +102,8 @@ retire_unfit(World *world)
 		if (conditions.is_raised[CONDITION_REPAIR_DISABLED])
 			repair_check_giving_up(member);
 		if (conditions.is_raised[CONDITION_REPAIR_DISABLED] ||
-			(conditions.is_raised[CONDITION_REPAIR_NO_SOURCE] && !repair_has_source(member)))
+			(conditions.is_raised[CONDITION_REPAIR_NO_SOURCE] &&
+			 exempt_if(EXEMPT_no_repair_source, !repair_has_source(member))))
 			retire(member, SIM_RETIRED_CORRUPT);
 		else if (member->history != world->history &&
 				 (!model_has_member(world->history, i) ||
@@ -136,7 +137,8 @@ may_lack_quorum(World *world)
 		has_lost |= member->state == MEMBER_GONE && model->members[i] != MODEL_NO_MEMBER;
 		/* It served alone and lost its data.  A peer without a store cannot make it exit. */
 		has_lost |= member->volume.is_behind && share_stands_for(member);
-		has_lost |= admits_no_peer(member) && model->members[i] == MODEL_VOTER;
+		has_lost |= model->members[i] == MODEL_VOTER &&
+					exempt_if(EXEMPT_corrupt_before_election, admits_no_peer(member));
 		informed += model->members[i] == MODEL_VOTER && is_running(member) &&
 					!admits_no_peer(member) &&
 					member->control.configuration_index == model->configuration_index;
@@ -158,7 +160,8 @@ retire_lagging(World *world, const Member *survivor)
 		Member *member = &world->members[i];
 
 		if (is_running(member) && (member->volume.has_forgotten || member->volume.is_behind) &&
-			member->log.committed_index < survivor->log.committed_index)
+			exempt_if(EXEMPT_lagging_replaced,
+					  member->log.committed_index < survivor->log.committed_index))
 			retire(member, SIM_RETIRED_BEHIND);
 	}
 	return world->admin.acted_at == world->now;
@@ -182,7 +185,7 @@ restore_all(World *world)
 {
 	stop_all_but(world, NULL);
 	sim_tell(world, NULL, SIM_ALL_LOST, 0, 0);
-	world->settled = world->backup.bytes == NULL;
+	world->settled = exempt_if(EXEMPT_nothing_to_restore, world->backup.bytes == NULL);
 	for (uint32_t i = 0; i < world->first_members; i++)
 		backup_restore(&world->members[i]);
 }
@@ -203,7 +206,8 @@ operator_step(World *world)
 	world->history = survivor->history;
 	retire_unfit(world);
 	if (world->now >= Max(begin, world->admin.acted_at) + ESCALATE_NS &&
-		!workload_has_progress(world) && !retire_lagging(world, survivor) && may_lack_quorum(world))
+		!workload_has_progress(world) && !retire_lagging(world, survivor) &&
+		exempt_if(EXEMPT_quorum_lost, may_lack_quorum(world)))
 	{
 		stop_all_but(world, survivor);
 		operator_force(survivor);

@@ -155,7 +155,8 @@ repair_look_at_floor(Member *member)
 	if (floor.term == member->vote_floor.term && floor.index == member->vote_floor.index)
 		return;
 	/* A documented limit: a leader whose history has no ID yet may be taken for one's own. */
-	if (follows_other_history(member))
+	if (log->promised.term != 0 &&
+		exempt_if(EXEMPT_floor_of_other_history, follows_other_history(member)))
 		log->promised = (VoteFloor){0};
 	sim_tell(member->world, member,
 			 floor.term == 0                                  ? SIM_FLOOR_ENDED
@@ -232,6 +233,8 @@ repair_check_giving_up(Member *member)
 		volume->corruptions <= REPAIR_LIMIT)
 		sim_violation(world, member, "corruption heals", "it gives up after %u corrupt files",
 					  volume->corruptions);
+	else
+		exempt(EXEMPT_repair_given_up);
 }
 
 bool

@@ -301,6 +301,7 @@ redeclare_if_lost(World *world)
 	all->resizes++;
 	all->wanted = all->size;
 	sim_tell(world, NULL, SIM_LIST_LOST, all->wanted, 0);
+	exempt(EXEMPT_list_lost);
 }
 
 /* Forces a new cluster on the member that knows most.  Without one, all begin anew. */
@@ -359,7 +360,7 @@ scale_is_settled(World *world)
 	if (has_leader(world))
 		world->admin.acted_at = world->now;
 	else if (world->now >= Max(world->heal_at, world->admin.acted_at) + PATIENCE_NS &&
-			 may_lack_quorum(world))
+			 exempt_if(EXEMPT_quorum_lost, may_lack_quorum(world)))
 		recover(world);
 	for (Host *host = all->hosts; host < all->hosts + all->size; host++)
 	{

@@ -34,6 +34,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/slot.h"
 #include "bootstrap/startup/startup.h"
+#include "exemption.h"
 #include "replication/consensus/consensus.h"
 #include "replication/consensus/peers.h"
 #include "replication/history/identity.h"
@@ -102,7 +103,7 @@ extern void sim_violation(World *world, const Member *member, const char *checke
 						  const char *format, ...) printf_like(4, 5);
 /* Adds up counts of a run; prints which kinds did not happen, and how many those are. */
 extern void trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace);
-extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options);
+extern uint32_t trace_missing(const uint64_t sums[SIM_EVENT_COUNT], SimMode mode);
 extern void trace_print_repairs(const uint64_t sums[SIM_EVENT_COUNT]);
 extern void trace_print_counts(const uint64_t sums[SIM_EVENT_COUNT],
 							   const uint64_t seeds[SIM_EVENT_COUNT]);

@@ -57,7 +57,15 @@ def test_drawn_options(simulate, seeds):
     omitted = chooser.sample(["changes", "log-removal", "kill", "power", "partition", "disk-stall"], chooser.randrange(3))
     options = [*mode, "--members", chooser.choice(sizes), *("--without=" + name for name in omitted)]
     print(*options)
-    simulate(seeds, *options)
+    simulate(seeds, *options, "--ignore-shares")
+
+
+@pytest.mark.quick
+def test_exceeded_share_fails(build):
+    """Single nodes lose their only copy far more often than the stated shares allow."""
+    command = [build + "/test/sim/simulator", "--disasters", "--members", "1", "--seeds", "200", "--jobs", "1"]
+    ended = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+    assert ended.returncode == 1 and "EXCEEDS its share" in ended.stdout and "200 passed" in ended.stdout
 
 
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=500, slow=4000, long=100000))

@@ -53,7 +53,8 @@ typedef struct Worker
 	uint64_t commits;
 	uint64_t counts[SIM_EVENT_COUNT];
 	uint64_t examples[SIM_EVENT_COUNT]; /* the last seed with each event */
-	uint64_t failing[CUT_DOWN_MAX];     /* the first seeds that failed */
+	ExemptionCounts exemptions;
+	uint64_t failing[CUT_DOWN_MAX]; /* the first seeds that failed */
 } Worker;
 
 typedef struct Range
@@ -64,6 +65,7 @@ typedef struct Range
 	uint64_t jobs;
 	bool counts;
 	bool stop_at_failure;
+	bool ignores_shares;
 	const char *program;
 	const char *fault;
 	Worker *workers;
@@ -77,6 +79,7 @@ run_bounded(World *world, const SimOptions *options)
 	struct itimerval limit = {.it_value.tv_sec = ENDLESS_SECONDS};
 
 	Check(setitimer(ITIMER_VIRTUAL, &limit, NULL) == 0);
+	exemptions_begin_seed(options->narrate);
 	world_run(world, options);
 }
 
@@ -102,6 +105,7 @@ run_seed(World *world, const SimOptions *options, Worker *worker)
 	worker->commits += world->history->check.count;
 	worker->hash += world->trace.hash;
 	trace_add_counts(worker->counts, &world->trace);
+	exemptions_end_seed(&worker->exemptions, options->seed);
 	for (int kind = 0; kind < SIM_EVENT_COUNT; kind++)
 		if (world->trace.counts[kind] > 0)
 			worker->examples[kind] = options->seed;
@@ -317,6 +321,7 @@ add_up(const Range *range)
 		sum->hash += worker->hash;
 		sum->steps += worker->steps;
 		sum->commits += worker->commits;
+		exemptions_add(&sum->exemptions, &worker->exemptions);
 		for (int kind = 0; kind < SIM_EVENT_COUNT; kind++)
 		{
 			sum->counts[kind] += worker->counts[kind];
@@ -325,11 +330,23 @@ add_up(const Range *range)
 	}
 }
 
+static SimMode
+mode_of(const SimOptions *options)
+{
+	return options->is_liveness  ? IN_LIVENESS
+		   : options->is_auto    ? IN_AUTO
+		   : options->is_repairs ? IN_REPAIRS
+		   : options->disasters  ? IN_DISASTERS
+								 : IN_ORDINARY;
+}
+
 static int
 run_range(Range *range)
 {
 	const Worker *sum;
-	uint32_t missing = 0;
+	SimMode mode = mode_of(&range->options);
+	uint64_t failed;
+	uint32_t exceeded;
 
 	range->workers = mmap(NULL, range->jobs * sizeof(Worker), PROT_READ | PROT_WRITE,
 						  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -346,14 +363,16 @@ run_range(Range *range)
 	add_up(range);
 	if (range->counts)
 		trace_print_counts(sum->counts, sum->examples);
+	exceeded = exemptions_report(&sum->exemptions, mode, range->seeds);
+	failed = sum->failed + (range->ignores_shares ? 0 : exceeded);
 	if (range->seeds >= COMPLETE_SEEDS && range->fault == NULL)
-		missing = trace_missing(sum->counts, &range->options);
+		failed += trace_missing(sum->counts, mode);
 	if (range->options.is_repairs)
 		trace_print_repairs(sum->counts);
 	printf("# %" PRIu64 " steps, %" PRIu64 " entries committed, hash %016" PRIx64 "\n", sum->steps,
 		   sum->commits, sum->hash);
-	printf("%" PRIu64 " passed, %" PRIu64 " failed\n", sum->passed, sum->failed + missing);
-	return sum->failed + missing == 0 ? 0 : 1;
+	printf("%" PRIu64 " passed, %" PRIu64 " failed\n", sum->passed, failed);
+	return failed == 0 ? 0 : 1;
 }
 
 static uint32_t
@@ -457,6 +476,9 @@ take_option(Command *command, int option, const char *text)
 		case 'C':
 			command->cut_down = true;
 			break;
+		case 'i':
+			range->ignores_shares = true;
+			break;
 		case '1':
 			range->stop_at_failure = true;
 			break;
@@ -469,16 +491,25 @@ take_option(Command *command, int option, const char *text)
 int
 main(int argc, char **argv)
 {
-	static const struct option long_options[] = {
-		{"seeds", required_argument, NULL, 'n'},   {"first", required_argument, NULL, 'f'},
-		{"jobs", required_argument, NULL, 'j'},    {"seed", required_argument, NULL, 's'},
-		{"trace", no_argument, NULL, 't'},         {"fault", required_argument, NULL, 'F'},
-		{"without", required_argument, NULL, 'w'}, {"faults", required_argument, NULL, 'l'},
-		{"ops", required_argument, NULL, 'o'},     {"members", required_argument, NULL, 'm'},
-		{"counts", no_argument, NULL, 'c'},        {"cut-down", no_argument, NULL, 'C'},
-		{"first-failure", no_argument, NULL, '1'}, {"disasters", no_argument, NULL, 'd'},
-		{"auto", no_argument, NULL, 'a'},          {"repairs", no_argument, NULL, 'r'},
-		{"liveness", no_argument, NULL, 'L'},      {NULL, 0, NULL, 0}};
+	static const struct option long_options[] = {{"seeds", required_argument, NULL, 'n'},
+												 {"first", required_argument, NULL, 'f'},
+												 {"jobs", required_argument, NULL, 'j'},
+												 {"seed", required_argument, NULL, 's'},
+												 {"trace", no_argument, NULL, 't'},
+												 {"fault", required_argument, NULL, 'F'},
+												 {"without", required_argument, NULL, 'w'},
+												 {"faults", required_argument, NULL, 'l'},
+												 {"ops", required_argument, NULL, 'o'},
+												 {"members", required_argument, NULL, 'm'},
+												 {"counts", no_argument, NULL, 'c'},
+												 {"cut-down", no_argument, NULL, 'C'},
+												 {"first-failure", no_argument, NULL, '1'},
+												 {"disasters", no_argument, NULL, 'd'},
+												 {"auto", no_argument, NULL, 'a'},
+												 {"repairs", no_argument, NULL, 'r'},
+												 {"liveness", no_argument, NULL, 'L'},
+												 {"ignore-shares", no_argument, NULL, 'i'},
+												 {NULL, 0, NULL, 0}};
 	Command command = {
 		.range = {.options = {.chaos_ns = CHAOS_NS, .fault_limit = SIM_FAULTS, .op_percent = 100},
 				  .first = 1,

@@ -12,6 +12,7 @@
  * test/sim/test_raft_core.c
  */
 #include "coremodel.h"
+#include "exemption.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -569,7 +570,8 @@ run_spell(Model *model, Mood *mood)
 		mood->is_blocked = model_leader(model) == NULL && is_blocked_by_floors(model);
 		lack = mood->is_blocked ? NULL : lack_of_progress(model, before);
 	}
-	model->counts.blocked += mood->is_blocked;
+	if (mood->is_blocked)
+		exempt(EXEMPT_floors_end_seed);
 	if (lack != NULL)
 		MODEL_FAIL(model, "no progress since all was healed: %s", lack);
 	else if (should_survive(model))
@@ -617,8 +619,7 @@ print_counts(const Model *model, const Mood *mood)
 		   model->counts.kept_alive, model->counts.revoked, model->counts.votes,
 		   model->counts.losses);
 	if (mood->loses_logs)
-		printf("# vote floors %" PRIu64 ", seeds that they have blocked %" PRIu64 "\n",
-			   model->counts.floors, model->counts.blocked);
+		printf("# vote floors %" PRIu64 "\n", model->counts.floors);
 }
 
 /* Number of seeds that failed; if it does not go on, it ends with the first. */
@@ -630,13 +631,16 @@ run_seeds(uint64_t first, uint64_t seeds, bool go_on)
 {
 	Model *model = model_new();
 	Mood mood = {.loses_logs = with_lost_logs};
+	ExemptionCounts exemptions = {0};
 	uint64_t failed = 0;
 
 	model->tell = tell_to;
 
 	for (uint64_t seed = first; seed < first + seeds && (go_on || failed == 0); seed++)
 	{
+		exemptions_begin_seed(tell_to != NULL);
 		run_seed(model, &mood, seed);
+		exemptions_end_seed(&exemptions, seed);
 		if (model->failure[0] == '\0')
 			continue;
 		printf("# seed %" PRIu64 ": %s\n", seed, model->failure);
@@ -645,7 +649,10 @@ run_seeds(uint64_t first, uint64_t seeds, bool go_on)
 			model_print(model, stdout);
 	}
 	if (go_on)
+	{
 		print_counts(model, &mood);
+		failed += exemptions_report(&exemptions, with_lost_logs ? IN_LOST_LOGS : IN_CORE, seeds);
+	}
 	model_free(model);
 	return failed;
 }

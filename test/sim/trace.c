@@ -156,14 +156,10 @@ trace_add_counts(uint64_t sums[SIM_EVENT_COUNT], const SimTrace *trace)
 }
 
 uint32_t
-trace_missing(const uint64_t sums[SIM_EVENT_COUNT], const SimOptions *options)
+trace_missing(const uint64_t sums[SIM_EVENT_COUNT], SimMode mode)
 {
 	static const int sections[] = {
 		0, SIM_CORRUPTED_RUNNING, SIM_WAL_REPLACED, SIM_WAITS_EMPTY, SIM_FROZEN, SIM_EVENT_COUNT};
-	int mode = options->is_liveness  ? 4
-			   : options->is_auto    ? 3
-			   : options->is_repairs ? 2
-									 : options->disasters;
 	uint32_t missing = 0;
 
 	for (int i = sections[mode]; i < sections[mode + 1]; i++)

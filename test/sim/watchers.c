@@ -60,17 +60,18 @@ time_with_commits(World *world, const Member *leader)
  * A member with a working disk soon knows that the other one has won the witness's vote.  After a
  * slow flush it delays asking the witness, by up to 16 election timeouts.
  */
-static uint64_t
-silence_max(const Member *member, const Member *leader)
+static bool
+is_too_silent(const Member *member, const Member *leader, uint64_t silent_ns)
 {
 	const World *world = member->world;
 	bool has_lost = leader->control.holds_witness && leader->control.voters_count == 3 &&
 					member->control.leader_id == 0 &&
-					member->paused_until + SILENCE_MAX_NS < world->now &&
-					world->liveness.sync_ns <= 200 * SIM_MS &&
 					world->links[leader->number][member->number].blocked > 0;
+	bool is_slow = member->paused_until + SILENCE_MAX_NS >= world->now ||
+				   world->liveness.sync_ns > 200 * SIM_MS;
 
-	return has_lost ? LOSER_MAX_NS : SILENCE_MAX_NS;
+	return silent_ns > SILENCE_MAX_NS ||
+		   (has_lost && silent_ns > LOSER_MAX_NS && !exempt_if(EXEMPT_slow_loser, is_slow));
 }
 
 bool
@@ -96,7 +97,8 @@ watchers_step(World *world, const Member *leader)
 		if (check == LEADER_AHEAD)
 			sim_tell(world, member, SIM_WATCH_LAGS, 0, 0);
 		if (check != LEADER_FOLLOWED && liveness->must_stay &&
-			!liveness_excludes(world, member->id) && liveness->bandwidth >= 1024 * 1024)
+			!liveness_excludes(world, member->id) &&
+			!exempt_if(EXEMPT_lag_on_thin_link, liveness->bandwidth < 1024 * 1024))
 			sim_violation(world, member, "healthy members keep their watches", "one has ended");
 		if (check != LEADER_FOLLOWED || member->seen_applied >= watcher->awaited)
 		{
@@ -104,7 +106,7 @@ watchers_step(World *world, const Member *leader)
 			watcher->awaited = world->history->check.count;
 			watcher->silent_ns = 0;
 		}
-		else if (elapsed > 0 && (watcher->silent_ns += elapsed) > silence_max(member, leader))
+		else if (elapsed > 0 && is_too_silent(member, leader, watcher->silent_ns += elapsed))
 			sim_violation(world, member, "a watch delivers or ends",
 						  "it has lacked entry %" PRIu64 " for %" PRIu64 " ms", watcher->awaited,
 						  watcher->silent_ns / SIM_MS);

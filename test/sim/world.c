@@ -403,6 +403,8 @@ world_run(World *world, const SimOptions *options)
 		world->now = event.at;
 		handle(world, &event);
 	}
+	if (options->is_liveness && world->liveness.phase == LIVENESS_WAITING)
+		exempt(EXEMPT_no_core);
 	network_clear(world);
 	disaster_clear(world);
 	for (uint32_t i = 0; i < world->member_count; i++)

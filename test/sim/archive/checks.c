@@ -147,7 +147,7 @@ check_automatic_restore(const char *token)
 void
 check_bucket(void)
 {
-	if (world.has_lost)
+	if (exempt_if(EXEMPT_objects_lost, world.has_lost))
 		return;
 	for (uint64_t id = 1; id <= world.history_count; id++)
 	{
@@ -230,10 +230,11 @@ check_election(const Site *site)
 		const History *child = &world.histories[id];
 
 		if (child->parent == own && child->restored_ns > site->leader->idle_ns &&
-			child->restored_ns > world.histories[own].escaped_ns &&
 			child->restored_ns > world.histories[own].chosen_ns && child->promised_ns != 0 &&
 			child->promised_ns < site->leader->started_ns &&
-			!has_files(id, tokens[site->token == tokens[0]]))
+			!has_files(id, tokens[site->token == tokens[0]]) &&
+			!exempt_if(EXEMPT_leader_with_other_flags,
+					   child->restored_ns <= world.histories[own].escaped_ns))
 			violation("a replaced history is held", "history %" PRIx64 " has a leader", own);
 	}
 }

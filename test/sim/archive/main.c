@@ -80,6 +80,7 @@ trace(const char *format, ...)
 }
 
 static uint64_t failures;
+static ExemptionCounts exemptions;
 
 void
 violation(const char *rule, const char *format, ...)
@@ -155,7 +156,9 @@ run_seed(uint64_t seed)
 		for (uint32_t i = 0; i < SITE_MEMBERS; i++)
 			site->members[i].site = site;
 	}
+	exemptions_begin_seed(is_tracing);
 	operator_play();
+	exemptions_end_seed(&exemptions, seed);
 }
 
 static bool
@@ -202,6 +205,7 @@ main(int argc, char **argv)
 	(void) setvbuf(stdout, NULL, _IOLBF, 0);
 	for (uint64_t i = 0; i < seeds && (only_rule == NULL || failures == 0); i++)
 		run_seed(first + i);
+	failures += exemptions_report(&exemptions, IN_ARCHIVE, seeds);
 	printf("1..1\n%s 1 - %" PRIu64 " seeds from %" PRIu64 ", %" PRIu64 " failed\n",
 		   failures == 0 ? "ok" : "not ok", seeds, first, failures);
 	return failures != 0;

@@ -446,7 +446,8 @@ end_mistakes(Site *site)
 	for (uint32_t waited_s = 0; differs && has_archives && !is_reported; waited_s += 5)
 	{
 		world_run(5);
-		is_reported = site->leader == NULL && waited_s > 100;
+		is_reported =
+			site->leader == NULL && exempt_if(EXEMPT_flags_without_leader, waited_s > 100);
 		for (uint32_t i = 0; i < site->cluster.size; i++)
 			is_reported |= site->members[i].status.is_failing || site->members[i].status.is_stopped;
 		if (waited_s > SETTLE_S / 5 && !is_reported)

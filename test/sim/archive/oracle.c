@@ -88,9 +88,10 @@ check_revision(const char *token, int64_t revision, const Restored *restored)
 			continue;
 		if (writes_equal(write->state, restored->state))
 			is_known = true;
-		else if (!world.has_lost && !is_just_chosen(restored->history_id, token) &&
-				 !(write->history_id == restored->history_id && history->has_branches) &&
-				 has_write(archived_writes(write->history_id, token), i))
+		else if (!world.has_lost && has_write(archived_writes(write->history_id, token), i) &&
+				 !exempt_if(EXEMPT_chosen_revision, is_just_chosen(restored->history_id, token)) &&
+				 !exempt_if(EXEMPT_branched_revision,
+							write->history_id == restored->history_id && history->has_branches))
 			violation("a revision names one state",
 					  "%" PRId64 " is taken from history %" PRIx64 ", and not from %" PRIx64,
 					  revision, restored->history_id, write->history_id);
@@ -125,7 +126,7 @@ oracle_check_target(const char *token, RestoreTarget target, const Restored *res
 		check_time(target.wall_ms, restored);
 	else if (restored->status != RUSD_OK && strstr(restored->message, "is ambiguous") != NULL &&
 			 !(target.revision != 0 ? world.may_need_choice || world.has_lost
-									: world.has_untimed_write))
+									: exempt_if(EXEMPT_untimed_write, world.has_untimed_write)))
 		violation("no needless choice", "%s", restored->message);
 }
 
@@ -180,7 +181,7 @@ check_drill(const char *token, const Restored *restored)
 		const History *drill = &world.histories[other];
 
 		if (drill->began_ns[!is_other] != 0 && (drill->named >> id & 1) != 0 &&
-			was_adopted(other, is_other))
+			exempt_if(EXEMPT_drill_adopted, was_adopted(other, is_other)))
 			return;
 		/* The child of a drill is a drill too. */
 		if (drill->began_ns[!is_other] != 0 &&
@@ -189,7 +190,10 @@ check_drill(const char *token, const Restored *restored)
 			(!drill->follows_files || (drill->named >> id & 1) != 0 ||
 			 drill->began_ns[is_other] != 0 ||
 			 world.histories[drill->parent].began_ns[is_other] != 0))
+		{
+			exempt(EXEMPT_drill_is_recent);
 			return;
+		}
 	}
 	violation("a drill blocks nothing", "%s", restored->message);
 }
@@ -235,11 +239,12 @@ void
 oracle_check_refusal(const char *token, const Restored *restored)
 {
 	check_drill(token, restored);
-	if (!world.may_need_choice && !has_stranded_parts() &&
-		!lacks_seed_record(world.history_count) && has_backup(world.history_count, token) &&
+	if (!world.may_need_choice && has_backup(world.history_count, token) &&
 		(strstr(restored->message, "several histories") != NULL ||
 		 (strstr(restored->message, "another --initial-cluster-token") != NULL &&
-		  !has_files(world.history_count, tokens[token == tokens[0]]))))
+		  !has_files(world.history_count, tokens[token == tokens[0]]))) &&
+		!exempt_if(EXEMPT_parts_without_backup, has_stranded_parts()) &&
+		!exempt_if(EXEMPT_seed_record_missing, lacks_seed_record(world.history_count)))
 		violation("no needless choice", "%s", restored->message);
 }
 
@@ -281,11 +286,12 @@ oracle_note_history(uint64_t index)
 	for (const Site *site = world.sites; site < world.sites + SITES; site++)
 		for (uint32_t i = 0; i < SITE_MEMBERS; i++)
 			world.may_need_choice |= site->members[i].is_up;
-	if (world.history_count > 1)
-		world.may_need_choice |=
-			parent != world.history_count - 1 || !has_backup(parent, NULL) ||
-			lacks_seed_record(parent) || !writes_cover(history->origin, archived_writes(0, NULL)) ||
-			world.histories[parent].further_index > index || has_unknown_tail(parent, index);
+	if (world.history_count > 1 && !world.may_need_choice)
+		world.may_need_choice = parent != world.history_count - 1 || !has_backup(parent, NULL) ||
+								!writes_cover(history->origin, archived_writes(0, NULL)) ||
+								world.histories[parent].further_index > index ||
+								exempt_if(EXEMPT_seed_record_missing, lacks_seed_record(parent)) ||
+								exempt_if(EXEMPT_unknown_tail, has_unknown_tail(parent, index));
 }
 
 /* ---- revisions ---- */

@@ -69,7 +69,8 @@ site_write(Site *site)
 	world.written[entry->write] =
 		(Write){site->cluster.history.id, entry->revision, entry->wall_ms, entry->state};
 	/* A position cannot tell the two branches of a history apart. */
-	if (world.histories[site->cluster.history.id].is_rolled_back)
+	if (exempt_if(EXEMPT_rolled_back_writes,
+				  world.histories[site->cluster.history.id].is_rolled_back))
 		world.given_up.words[entry->write / 64] |= UINT64_C(1) << entry->write % 64;
 	if (free_bytes(site->leader) < 0 && world.now_ns > site->led_ns + NS_PER_S)
 		violation("no refused write", "the backlog of site %td fills its volume",

@@ -10,6 +10,7 @@
 #include <ucontext.h>
 
 #include "../../../src/backend/backup/archiver/lanes_int.h"
+#include "../exemption.h"
 #include "../simrandom.h"
 #include "backup/catalog/archive.h"
 #include "backup/catalog/lineage.h"

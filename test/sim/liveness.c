@@ -156,10 +156,14 @@ disable_member(Member *member)
 	World *world = member->world;
 	SimEventKind fault = faults[sim_below(&world->chaos, lengthof(faults))];
 
+	if (liveness_has_black_holes(world))
+		fault = SIM_STAYS_BEHIND_MTU;
 	/* Otherwise two members would seldom race for the witness's vote. */
 	if (count_members(world->liveness.core) == 1 && world->witness.is_there &&
 		world->options.seed % 2 == 1)
 		fault = SIM_STAYS_ISOLATED;
+	if (fault == SIM_STAYS_BEHIND_MTU && sim_percent(&world->chaos, 40))
+		fault = sim_percent(&world->chaos, 50) ? SIM_STAYS_MTU_OUT : SIM_STAYS_MTU_IN;
 	sim_tell(world, member, fault, 0, 0);
 	if (fault == SIM_STAYS_DOWN)
 	{
@@ -178,8 +182,10 @@ disable_member(Member *member)
 
 		out->blocked += is_cut || fault == SIM_STAYS_MUTE;
 		in->blocked += is_cut || fault == SIM_STAYS_DEAF;
-		if (fault == SIM_STAYS_BEHIND_MTU)
-			out->largest = in->largest = PATH_MTU;
+		if (fault == SIM_STAYS_BEHIND_MTU || fault == SIM_STAYS_MTU_OUT)
+			out->largest = PATH_MTU;
+		if (fault == SIM_STAYS_BEHIND_MTU || fault == SIM_STAYS_MTU_IN)
+			in->largest = PATH_MTU;
 	}
 }
 
@@ -191,12 +197,15 @@ slow_down(World *world)
 	static const uint64_t rates_kib[] = {4, 16, 1024, 1024, 1024};
 	SimLiveness *liveness = &world->liveness;
 	SimRandom *random = &world->chaos;
-	uint64_t slowest = sim_below(random, lengthof(syncs_ms));
+	bool has_black_holes = liveness_has_black_holes(world);
+	uint64_t slowest = has_black_holes ? lengthof(syncs_ms) - 1 - sim_below(random, 2)
+									   : sim_below(random, lengthof(syncs_ms));
 
 	liveness->sync_ns = syncs_ms[slowest] * SIM_MS;
 	liveness->delay_ns = delays_ms[sim_below(random, lengthof(delays_ms))] * SIM_MS;
 	liveness->bandwidth = rates_kib[sim_below(random, lengthof(rates_kib))] * 1024;
-	liveness->has_equal_disks = liveness->sync_ns == SIM_MS || sim_percent(random, 60);
+	liveness->has_equal_disks =
+		!has_black_holes && (liveness->sync_ns == SIM_MS || sim_percent(random, 60));
 	for (uint32_t i = 0; i < world->member_count; i++)
 	{
 		world->members[i].sync_ns =
@@ -233,7 +242,8 @@ freeze(World *world, uint32_t majority)
 		if (is_in(majority, i) || !model_has_member(world->history, i))
 			continue;
 		liveness->spare_members++;
-		if (sim_percent(&world->chaos, world->options.is_repairs ? 30 : 70))
+		if (liveness_has_black_holes(world) ||
+			sim_percent(&world->chaos, world->options.is_repairs ? 30 : 70))
 		{
 			disable_member(member);
 			continue;
@@ -405,6 +415,12 @@ liveness_step(World *world)
 			 (majority = choose_majority(world)) != 0)
 		freeze(world, majority);
 	return liveness_is_frozen(world);
+}
+
+bool
+liveness_has_black_holes(const World *world)
+{
+	return world->options.is_liveness && world->options.seed % 4 == 2;
 }
 
 bool

@@ -537,6 +537,8 @@ typedef struct SimLiveness
 /* Runs periodically after the chaos.  Returns true while faults last. */
 extern bool liveness_step(World *world);
 extern bool liveness_is_frozen(const World *world);
+/* These seeds begin with five voters, have slow and unequal disks, and black holes as the only fault. */
+extern bool liveness_has_black_holes(const World *world);
 /* Is there a core, to which this member does not belong? */
 extern bool liveness_excludes(const World *world, uint64_t member_id);
 /* The write was acknowledged. */

@@ -327,6 +327,8 @@ draw_members(World *world)
 		return world->options.members;
 	if (world->options.is_repairs)
 		return repairing[sim_below(&world->chaos, lengthof(repairing))];
+	if (liveness_has_black_holes(world))
+		return 5;
 	if (world->options.is_liveness)
 		return lasting[sim_below(&world->chaos, lengthof(lasting))];
 	if (world->options.disasters)

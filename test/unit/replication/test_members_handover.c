@@ -593,10 +593,82 @@ who_stops_takes_no_more_entries(void **state)
 	end_net(net);
 }
 
+static void
+approach_process_limit(Node *node)
+{
+	node->consensus->options.lowered_quota = 100 * SHM_FRAME_BYTES;
+	atomic_store(&node->shm->positions->size_pages, 90);
+}
+
+static void
+a_leader_near_its_process_limit_hands_over(void **state)
+{
+	Net *net = begin_ready();
+	Node *leads = leader(net);
+
+	(void) state;
+	approach_process_limit(leads);
+	ticks(net, 2);
+	assert_ptr_not_equal(leader(net), leads);
+	end_net(net);
+}
+
+/* No follower gets the leader's last entry, so each transfer fails after an election timeout. */
+static Net *
+begin_without_successor(void)
+{
+	Net *net = begin_ready();
+	Backend backend = begin_backend(leader(net));
+
+	net->lose_entries = net->is_trickling = true;
+	(void) propose(&backend, 10);
+	settle(net);
+	return net;
+}
+
+static uint32_t
+percent_in_transfers(Net *net)
+{
+	Node *leads = leader(net);
+	uint32_t count = 0;
+
+	for (int i = 0; i < 30 * ELECTION; i++)
+	{
+		ticks(net, 1);
+		count += leads->consensus->raft.transfer_to != 0;
+	}
+	return 100 * count / (30 * ELECTION);
+}
+
+static void
+a_full_leader_serves_between_attempts(void **state)
+{
+	Net *net = begin_without_successor();
+
+	(void) state;
+	atomic_store(&leader(net)->shm->segments->no_room, 1);
+	assert_in_range(percent_in_transfers(net), 30, 35);
+	end_net(net);
+}
+
+static void
+a_limited_leader_serves_between_attempts(void **state)
+{
+	Net *net = begin_without_successor();
+
+	(void) state;
+	approach_process_limit(leader(net));
+	assert_in_range(percent_in_transfers(net), 8, 12);
+	end_net(net);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_leader_near_its_process_limit_hands_over),
+		cmocka_unit_test(a_full_leader_serves_between_attempts),
+		cmocka_unit_test(a_limited_leader_serves_between_attempts),
 		cmocka_unit_test(a_leader_that_does_not_get_on_hands_over),
 		cmocka_unit_test(a_pause_of_all_disks_does_not_count_against_the_leader),
 		cmocka_unit_test(who_gets_on_slowly_is_not_ill),

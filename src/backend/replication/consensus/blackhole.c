@@ -39,7 +39,7 @@ static bool
 path_is_quiet(const Consensus *c, PathState *path, uint64_t member, bool is_ready)
 {
 	PeerOps *peers = c->options.peers;
-	uint64_t arrived_ns = peers->receiving_ns(peers, member);
+	uint64_t arrived_ns = FAULT(thin_link_is_black_hole) ? 0 : peers->receiving_ns(peers, member);
 
 	watch_count(&path->inbound, is_ready, Max(arrived_ns, path->inbound.progress));
 	return blockage_lasts(c, &path->inbound);
@@ -123,10 +123,11 @@ follower_is_cut_off(const Consensus *c, const RaftProgress *progress, PathState 
 	path->blocked_ticks -= path->blocked_ticks > 0;
 	if (path_is_quiet(c, path, progress->id, !append_is_full(c)) &&
 		(flags & HEALTH_CANNOT_FORWARD) != 0)
-		path->blocked_ticks = REMEMBERED_ELECTIONS * c->raft.options.election_ticks;
+		path->blocked_ticks =
+			FAULT(blockage_forgotten) ? 1 : REMEMBERED_ELECTIONS * c->raft.options.election_ticks;
 	watch_count(&path->outbound, progress->match < c->raft.last_index, progress->match);
-	return path->blocked_ticks > 0 ||
-		   (blockage_lasts(c, &path->outbound) && (flags & HEALTH_STARVED) != 0);
+	return path->blocked_ticks > 0 || (blockage_lasts(c, &path->outbound) &&
+									   ((flags & HEALTH_STARVED) != 0 || FAULT(one_end_decides)));
 }
 
 /* The leader asks the witness by itself if commits stall. */
@@ -142,7 +143,7 @@ check_paths_to_followers(Consensus *c)
 {
 	BlackHole *state = &c->blackhole;
 	const Raft *raft = &c->raft;
-	uint32_t usable = 1 + witness_can_help(raft);
+	uint32_t usable = 1 + (witness_can_help(raft) && !FAULT(witness_help_ignored));
 	bool has_stalled = false;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
@@ -155,7 +156,7 @@ check_paths_to_followers(Consensus *c)
 			continue;
 		if (follower_is_cut_off(c, progress, path) && responds)
 			has_stalled = true;
-		else if ((responds && !progress->is_ill) ||
+		else if ((responds && !progress->is_ill) || FAULT(follower_never_written_off) ||
 				 path->outbound.ticks < STALLED_ELECTIONS * raft->options.election_ticks)
 			usable += !progress->is_gone;
 		else

@@ -13,6 +13,7 @@
 
 #include "base/ipc/condition.h"
 #include "base/ipc/positions.h"
+#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
@@ -39,7 +40,8 @@ must_keep_leading(Consensus *c)
 	/* Until its first commit, a leader does not know the health of its followers. */
 	if (c->raft.commit_index < c->raft.term_first_index)
 		return false;
-	if (c->now_ns >= capacity->next_transfer_ns)
+	if ((c->now_ns >= capacity->next_transfer_ns && !FAULT(limited_leader_stays)) ||
+		FAULT(limited_leader_never_pauses))
 	{
 		handover_begin(c, "the data is near its process limit");
 		capacity->next_transfer_ns =

@@ -520,7 +520,8 @@ handover_full_disk(Consensus *c)
 		handover->full_disk_next_ns =
 			Min(handover->full_disk_next_ns, c->now_ns + c->election_ns / 2);
 	}
-	if (c->raft.transfer_to != 0 || c->now_ns < handover->full_disk_next_ns ||
+	if (c->raft.transfer_to != 0 || FAULT(full_leader_stays) ||
+		(c->now_ns < handover->full_disk_next_ns && !FAULT(full_leader_never_pauses)) ||
 		core_transfer(c, 0) != RUSD_OK)
 		return;
 	handover->full_disk_next_ns = c->now_ns + FULL_DISK_ELECTIONS * c->election_ns;
@@ -555,7 +556,7 @@ handover_step(Consensus *c)
 	{
 		handover->stop_seen = wanted;
 		if (c->raft.role == ROLE_LEADER && c->raft.voters_count > 1 &&
-			core_transfer(c, 0) == RUSD_OK)
+			!FAULT(stop_without_transfer) && core_transfer(c, 0) == RUSD_OK)
 			handover->leads_until = c->now_ns + c->election_ns;
 	}
 	if (likely(!gives_no_index(&c->raft)))
@@ -581,7 +582,8 @@ handover_to(Consensus *c, uint64_t target)
 		return RUSD_OK;
 	if (place == configuration->member_count || configuration->members[place].is_learner)
 		return RUSD_BAD_TRANSFEREE;
-	(void) core_transfer(c, target);
+	if (!FAULT(move_leader_ignored))
+		(void) core_transfer(c, target);
 	return RUSD_OK;
 }
 

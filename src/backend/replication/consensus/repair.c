@@ -393,7 +393,7 @@ repair_step(Consensus *c)
 	if (likely(!was_needed && !repair->is_needed && !repair->defers_leader_snapshot))
 		return false;
 	/* Until the next tick, writes would be refused although another member can take them. */
-	if (repair->is_needed && c->raft.role == ROLE_LEADER)
+	if (repair->is_needed && c->raft.role == ROLE_LEADER && !FAULT(corrupt_leader_stays))
 		handover_begin(c, "it has found corruption");
 	may_begin = repair->is_needed && is_enabled(c) && is_within_limit(c);
 	if (repair->phase != REPAIR_IDLE)

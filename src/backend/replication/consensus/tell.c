@@ -134,11 +134,11 @@ health_look(Consensus *c)
 		return;
 	if (c->raft.stall_ticks >= c->options.raft.ill_ticks)
 		ills |= ILL_FLUSH;
-	if (applier_stands_still(c))
+	if (applier_stands_still(c) && !FAULT(stalled_applier_ignored))
 		ills |= ILL_APPLY;
-	if (pager_stands_still(c))
+	if (pager_stands_still(c) && !FAULT(stalled_pager_ignored))
 		ills |= ILL_PAGES;
-	if (postmaster_is_stalled(c))
+	if (postmaster_is_stalled(c) && !FAULT(stalled_postmaster_ignored))
 		ills |= ILL_POSTMASTER;
 	c->health.ills = ills;
 	if (ills == 0 && before != 0)

@@ -244,8 +244,9 @@ ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer,
 	request->transfer = transfer;
 	request->round = raft->incarnation;
 	if (kind == MESSAGE_VOTE)
-		request->depends_on =
-			voter->echoes && !transfer ? 0 : raft_durable_at(raft, raft->last_index);
+		request->depends_on = voter->echoes && !transfer && !FAULT(votes_requested_late)
+								  ? 0
+								  : raft_durable_at(raft, raft->last_index);
 	voter->echoes = false;
 }
 
@@ -360,7 +361,7 @@ raft_election_tick(Raft *raft, RaftUpdate *update)
 {
 	/* A slow flush has extended the timeout, which a lost request must not use up. */
 	if (raft->role == ROLE_CANDIDATE && raft->elapsed > 0 &&
-		raft->elapsed % (2 * raft->options.election_ticks) == 0)
+		raft->elapsed % (2 * raft->options.election_ticks) == 0 && !FAULT(votes_requested_once))
 		ask_members(raft, MESSAGE_VOTE, false, update);
 	if (witness_bit(raft) == 0)
 		return;
@@ -483,7 +484,8 @@ gives_way(const Raft *raft, const RaftMessage *message)
 static bool
 awaits_other_candidate(const Raft *raft, const RaftMessage *message)
 {
-	return raft->vote_grace_ticks > 0 && message->from != raft->hard_state.vote;
+	return raft->vote_grace_ticks > 0 && message->from != raft->hard_state.vote &&
+		   !FAULT(rivals_not_delayed);
 }
 
 /*

@@ -96,7 +96,8 @@ hand_to(Raft *raft, RaftProgress *target, RaftUpdate *update)
 {
 	target->was_target = true;
 	raft->transfer_to = target->id;
-	raft->target_vote_ticks = raft_vote_ticks(raft, target->health.flush_ticks);
+	raft->target_vote_ticks =
+		FAULT(transfer_ignores_latency) ? 0 : raft_vote_ticks(raft, target->health.flush_ticks);
 	raft_continue_transfer(raft, target, update);
 }
 
@@ -192,7 +193,7 @@ others_can_elect(const Raft *raft, uint64_t fit)
 			is_connected |= (progress->health.flags & HEALTH_NO_QUORUM) == 0;
 		}
 	}
-	return is_connected && votes >= raft_majority(raft);
+	return is_connected && (votes >= raft_majority(raft) || FAULT(minority_can_elect));
 }
 
 /* Has a follower flushed an entry that still waits here, and never stalled meanwhile? */
@@ -235,7 +236,7 @@ static bool
 others_have_better_disks(const Raft *raft, bool is_wal_full)
 {
 	uint64_t faster = 0;
-	bool is_proven = is_wal_full;
+	bool is_proven = (is_wal_full && !FAULT(full_wal_needs_proof)) || FAULT(idle_disk_counts);
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
@@ -243,7 +244,8 @@ others_have_better_disks(const Raft *raft, bool is_wal_full)
 		uint32_t waited = raft->stall_ticks - progress->shared_stall_ticks;
 
 		if (waited < raft->options.ill_ticks ||
-			progress->health.flush_ticks > waited / RAFT_FLUSH_SPREAD)
+			progress->health.flush_ticks >
+				waited / (FAULT(similar_disk_counts) ? 1 : RAFT_FLUSH_SPREAD))
 			continue;
 		faster |= UINT64_C(1) << i;
 		is_proven |= could_lead(raft, progress) && progress->match > raft_last_durable(raft);
@@ -271,7 +273,7 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 	transfer_tick(raft, update);
 	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
 		return;
-	if (raft_must_leave_commit(raft))
+	if (raft_must_leave_commit(raft) && !FAULT(last_voter_not_told))
 		hand_to_last_voter(raft, update);
 	else if (raft_pending_shrink(raft) != NULL)
 		return; /* the other voter would have to hand leadership back */
@@ -323,7 +325,8 @@ raft_resign(Raft *raft, RaftUpdate *update)
 	uint32_t slowest = 0;
 
 	Check(raft->role == ROLE_LEADER);
-	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft))
+	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft) &&
+		!FAULT(resigns_without_backoff))
 		return;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
@@ -332,7 +335,7 @@ raft_resign(Raft *raft, RaftUpdate *update)
 		if (!could_lead(raft, progress))
 			continue;
 		slowest = Max(slowest, progress->health.flush_ticks);
-		if ((progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
+		if (((progress->health.flags & HEALTH_PATHS_WORK) != 0 || FAULT(successor_not_probed)) &&
 			(successor == NULL || is_better_successor(progress, successor)))
 			successor = progress;
 	}

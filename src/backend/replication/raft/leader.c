@@ -299,7 +299,7 @@ raft_leader_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	{
 		raft->leader_elapsed = 0;
 		/* Raft 6.2: a leader that hears no majority for an election timeout steps down. */
-		if (!quorum_is_heard(raft, raft->options.election_ticks))
+		if (!quorum_is_heard(raft, raft->options.election_ticks) && !FAULT(quorum_unchecked))
 		{
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 			return;

@@ -124,7 +124,7 @@ measure_disk(Raft *raft)
 		return;
 	}
 	/* A flush that is faster than chance can explain shows that a stall is over. */
-	if (raft->is_timing_flush)
+	if (raft->is_timing_flush && !FAULT(latency_never_decays))
 		raft->flush_ticks = Max(raft->stall_ticks, Min(raft->flush_ticks * 7 / 8,
 													   raft->stall_ticks * RAFT_FLUSH_SPREAD));
 	raft->finished_ticks = raft->flush_ticks;
@@ -388,7 +388,7 @@ raft_propose_change(Raft *raft, const RaftChange *change, RaftUpdate *update)
 		raft->voters_count == 2 && !FAULT(shrink_by_leaving_leader))
 		return raft_transfer(raft, 0, update) == RUSD_OK ? RUSD_AGAIN : RUSD_UNHEALTHY;
 	if (change->kind == CHANGE_REMOVE && change->member_id == raft->member_id &&
-		raft->left_in_term != raft->hard_state.term)
+		raft->left_in_term != raft->hard_state.term && !FAULT(removal_without_transfer))
 	{
 		raft->left_in_term = raft->hard_state.term;
 		if (raft_transfer(raft, 0, update) == RUSD_OK)

@@ -108,7 +108,8 @@ a_stalled_leader_stays_without_another_majority(void **state)
 	(void) propose(&backend, 10);
 	assert_leader_stays(net, 30 * ELECTION);
 	third->disk_stands = false;
-	for (int i = 0; i < ELECTION; i++)
+	/* The stall timeout counts from when the followers could have done better. */
+	for (int i = 0; i < 2 * ELECTION + ELECTION / 2; i++)
 	{
 		(void) propose(&backend, 10);
 		ticks(net, 1);

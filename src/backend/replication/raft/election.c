@@ -128,6 +128,7 @@ become_leader(Raft *raft, RaftUpdate *update)
 	raft->leader_id = raft->member_id;
 	raft->term_votes = 0;
 	raft->leader_elapsed = 0;
+	raft->outpaced_ticks = 0;
 	raft->round = 0;
 	raft->round_wanted = false;
 	raft->transfer_to = 0;

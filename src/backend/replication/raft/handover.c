@@ -196,61 +196,44 @@ others_can_elect(const Raft *raft, uint64_t fit)
 	return is_connected && (votes >= raft_majority(raft) || FAULT(minority_can_elect));
 }
 
-/* Has a follower flushed an entry that still waits here, and never stalled meanwhile? */
+/* Could the followers whose flush latency is at most `ticks` elect a leader? */
 static bool
-some_disk_kept_working(const Raft *raft)
+faster_disks_can_elect(const Raft *raft, uint32_t ticks)
 {
-	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-	{
-		const RaftProgress *progress = &raft->progress[i];
-
-		if (progress->shared_stall_ticks == 0 && progress->match > raft_last_durable(raft) &&
-			progress->health.flush_ticks <= raft->stall_ticks / RAFT_FLUSH_SPREAD)
-			return true;
-	}
-	return false;
-}
-
-/* After a pause of all disks, the first to resume are not better: only the wait since then counts. */
-static void
-note_shared_stalls(Raft *raft, bool is_stalled)
-{
-	bool may_be_shared = is_stalled && !some_disk_kept_working(raft);
+	uint64_t faster = 0;
 
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-	{
-		RaftProgress *progress = &raft->progress[i];
-
-		if (!may_be_shared)
-			progress->shared_stall_ticks = 0;
-		else if (progress->health.flush_ticks > raft->stall_ticks / 2)
-			progress->shared_stall_ticks = raft->stall_ticks;
-	}
+		faster |= (uint64_t) (raft->progress[i].health.flush_ticks <= ticks) << i;
+	return others_can_elect(raft, faster);
 }
 
 /*
+ * Would the others do better right now?  Time in which they could not never counts against a leader.
  * An idle disk proves nothing, so a successor must have flushed an entry that still waits here.  It
  * cannot get one while the WAL is full.
  */
 static bool
-others_have_better_disks(const Raft *raft, bool is_wal_full)
+is_outpaced(const Raft *raft, bool is_wal_full)
 {
-	uint64_t faster = 0;
 	bool is_proven = (is_wal_full && !FAULT(full_wal_needs_proof)) || FAULT(idle_disk_counts);
 
+	if (raft->stall_ticks == 0)
+		return false;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
-	{
-		const RaftProgress *progress = &raft->progress[i];
-		uint32_t waited = raft->stall_ticks - progress->shared_stall_ticks;
+		is_proven |= could_lead(raft, &raft->progress[i]) &&
+					 raft->progress[i].match > raft_last_durable(raft);
+	return FAULT(shared_stall_counts) ||
+		   (is_proven &&
+			faster_disks_can_elect(raft, Max(raft->stall_ticks, raft->options.ill_ticks) / 2));
+}
 
-		if (waited < raft->options.ill_ticks ||
-			progress->health.flush_ticks >
-				waited / (FAULT(similar_disk_counts) ? 1 : RAFT_FLUSH_SPREAD))
-			continue;
-		faster |= UINT64_C(1) << i;
-		is_proven |= could_lead(raft, progress) && progress->match > raft_last_durable(raft);
-	}
-	return is_proven && others_can_elect(raft, faster);
+static bool
+others_have_better_disks(const Raft *raft)
+{
+	uint32_t spread = FAULT(similar_disk_counts) ? 1 : RAFT_FLUSH_SPREAD;
+
+	return raft->options.ill_ticks != 0 && raft->outpaced_ticks >= raft->options.ill_ticks &&
+		   faster_disks_can_elect(raft, raft->outpaced_ticks / spread);
 }
 
 /* [raft-29] Nothing can commit until the other voter leads, so its health does not matter. */
@@ -267,9 +250,7 @@ hand_to_last_voter(Raft *raft, RaftUpdate *update)
 void
 raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 {
-	bool is_stalled = raft->options.ill_ticks != 0 && raft->stall_ticks >= raft->options.ill_ticks;
-
-	note_shared_stalls(raft, is_stalled);
+	raft->outpaced_ticks = is_outpaced(raft, tick->is_wal_full) ? raft->outpaced_ticks + 1 : 0;
 	transfer_tick(raft, update);
 	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
 		return;
@@ -277,9 +258,9 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 		hand_to_last_voter(raft, update);
 	else if (raft_pending_shrink(raft) != NULL)
 		return; /* the other voter would have to hand leadership back */
-	else if (raft->is_ill || (is_stalled && others_have_better_disks(raft, tick->is_wal_full)))
+	else if (raft->is_ill || others_have_better_disks(raft))
 		(void) raft_transfer(raft, 0, update);
-	else if (is_stalled && FAULT(resigns_without_successor))
+	else if (FAULT(resigns_without_successor) && raft->stall_ticks >= raft->options.ill_ticks)
 		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
 

@@ -131,6 +131,7 @@ RUSD_FAULT(follower_never_written_off, "an unhealthy follower that acknowledges 
 RUSD_FAULT(witness_help_ignored, "a leader resigns although the witness would let it commit")
 RUSD_FAULT(successor_not_probed, "a leader resigns for a follower whose probes fail")
 RUSD_FAULT(resigns_without_backoff, "a member resigns again as soon as it can")
+RUSD_FAULT(shared_stall_counts, "time in which the followers were stalled too counts against the leader")
 RUSD_FAULT(shrink_not_recorded, "the last voter acts on a removal before its WAL records the commit")
 RUSD_FAULT(shrink_by_leaving_leader, "one of two voters commits its own removal")
 RUSD_FAULT(lag_keeps_streams, "a member that cannot follow its leader keeps streams that require one")

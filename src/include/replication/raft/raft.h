@@ -395,8 +395,6 @@ typedef struct RaftProgress
 	uint32_t silent_ticks; /* ticks since the last message of the member */
 	uint32_t waited_ticks; /* ticks since the oldest message without an answer */
 	uint32_t probed_ticks; /* ticks since the last loss probe */
-	/* The leader's stall_ticks when this member's disk was last seen to be stalled too. */
-	uint32_t shared_stall_ticks;
 	RaftHealth health;
 	bool waits; /* a probe, or a message with may_be_cut, has no answer yet */
 	bool is_ill;
@@ -454,7 +452,7 @@ typedef struct RaftOptions
 {
 	/* The shortest election timeout.  Each timeout is random, and less than twice as long. */
 	uint32_t election_ticks;
-	/* A leader whose disk makes no progress for this time hands leadership over.  0: never. */
+	/* A leader whose followers outpace its disk for this time hands leadership over.  0: never. */
 	uint32_t ill_ticks;
 	/* The most bytes of log that may be under way to a member without being acknowledged. */
 	uint64_t window_bytes;
@@ -546,6 +544,8 @@ typedef struct Raft
 	 * This is 0 while that position would be below `floor`.
 	 */
 	uint64_t ceiling;
+	/* Consecutive ticks in which this disk was busy, and the followers' disks did better. */
+	uint32_t outpaced_ticks;
 	uint64_t round;        /* the newest round that was begun */
 	bool round_is_partial; /* the latest round went only to a majority */
 	bool round_wanted;     /* reads wait for a new round */

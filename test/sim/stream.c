@@ -23,6 +23,7 @@ static bool
 uses_entries_connection(const PeerMessage *message)
 {
 	return message->kind == PEER_PROPOSE || message->kind == PEER_FENCE ||
+		   (message->kind == PEER_FENCED && message->payload.length > 0) ||
 		   (message->kind == PEER_RAFT && message->raft.kind == MESSAGE_APPEND);
 }
 

@@ -196,6 +196,76 @@ resignations_back_off_if_they_do_not_help(void **state)
 	end_net(net);
 }
 
+/* Returns the former leader, which is still behind its black hole. */
+static Node *
+make_leader_resign(Net *net)
+{
+	Node *old = leader(net);
+	Backend backend = begin_backend(old);
+
+	old->is_behind_black_hole = true;
+	(void) propose(&backend, 10);
+	ticks(net, 5 * ELECTION);
+	assert_ptr_not_equal(leader(net), old);
+	return old;
+}
+
+/* A leader refuses a target that reports itself as unhealthy. */
+static bool
+may_lead(Node *node)
+{
+	Node *leads = leader(node->net);
+	Backend backend = begin_backend(leads);
+
+	ticks(node->net, 10 * ELECTION);
+	(void) question_put(&backend.writer, QUESTION_TRANSFER, node->id);
+	ticks(node->net, 2);
+	return leader(node->net) == node;
+}
+
+/* [raft-33] */
+static void
+a_resigned_leader_returns_when_its_probes_pass(void **state)
+{
+	Net *net = begin_ready();
+	Node *old = make_leader_resign(net);
+
+	(void) state;
+	assert_false(may_lead(old));
+	old->is_behind_black_hole = false;
+	assert_true(may_lead(old));
+	end_net(net);
+}
+
+/* [raft-33] It gets the leader's small entries, but could not take a large proposal. */
+static void
+probes_test_both_directions(void **state)
+{
+	Net *net = begin_ready();
+	Node *old = make_leader_resign(net);
+
+	(void) state;
+	old->is_behind_black_hole = false;
+	old->gets_no_padding = true;
+	assert_false(may_lead(old));
+	end_net(net);
+}
+
+/* [raft-33] With the leader it is a majority. */
+static void
+a_resigned_leader_needs_no_third_member(void **state)
+{
+	Net *net = begin_ready();
+	Node *old = make_leader_resign(net);
+	Node *third = next_node(old) == leader(net) ? next_node(leader(net)) : next_node(old);
+
+	(void) state;
+	third->paused = true;
+	old->is_behind_black_hole = false;
+	assert_true(may_lead(old));
+	end_net(net);
+}
+
 /* Lets one sync of two election timeouts pass on all disks. */
 static void
 sync_slowly(Net *net)
@@ -252,6 +322,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_resigned_leader_returns_when_its_probes_pass),
+		cmocka_unit_test(probes_test_both_directions),
+		cmocka_unit_test(a_resigned_leader_needs_no_third_member),
 		cmocka_unit_test(a_slow_voter_costs_no_second_term),
 		cmocka_unit_test(a_pause_of_all_disks_causes_no_election),
 		cmocka_unit_test(a_stalled_leader_stays_without_another_majority),

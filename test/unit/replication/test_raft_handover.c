@@ -86,6 +86,65 @@ a_majority_must_be_eight_times_faster(void **state)
 }
 
 static void
+resign(World *world)
+{
+	*world = (World){0};
+	lead_three(world);
+	step(world, TICK);
+	report(world, A, (RaftHealth){0});
+	report(world, B, (RaftHealth){.flags = HEALTH_PATHS_WORK});
+	step(world, (RaftEvent){.kind = RAFT_RESIGN});
+	assert_int_equal(world->raft.role, ROLE_FOLLOWER);
+	assert_non_null(said(world, MESSAGE_TIMEOUT_NOW, B));
+}
+
+static uint32_t
+ticks_until_campaign(World *world)
+{
+	uint32_t ticks = 0;
+
+	for (; ticks < NEVER && world->raft.role == ROLE_FOLLOWER; ticks++)
+		step(world, TICK);
+	return ticks;
+}
+
+static bool
+reports_unhealthy(World *world)
+{
+	receive(world, (RaftMessage){.kind = MESSAGE_HEARTBEAT, .from = B, .term = 5});
+	return said(world, MESSAGE_HEARTBEAT_ANSWER, B)->is_ill;
+}
+
+/* [raft-33] */
+static void
+only_a_probe_releases_a_resigned_leader(void **state)
+{
+	World world;
+
+	(void) state;
+	resign(&world);
+	for (int i = 0; i < NEVER; i++)
+	{
+		assert_true(reports_unhealthy(&world));
+		step(&world, TICK);
+	}
+	step(&world, (RaftEvent){.kind = RAFT_TICK, .paths_work = true});
+	assert_false(reports_unhealthy(&world));
+	assert_in_range(ticks_until_campaign(&world), ELECTION, 2 * ELECTION);
+}
+
+/* [raft-33] */
+static void
+a_resigned_leader_is_the_last_resort(void **state)
+{
+	World world;
+
+	(void) state;
+	resign(&world);
+	assert_int_equal(ticks_until_campaign(&world), 40 * ELECTION);
+}
+
+static void
 a_leader_without_a_majority_steps_down(void **state)
 {
 	World world = {0};
@@ -121,6 +180,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_a_probe_releases_a_resigned_leader),
+		cmocka_unit_test(a_resigned_leader_is_the_last_resort),
 		cmocka_unit_test(an_idle_disk_proves_nothing),
 		cmocka_unit_test(a_full_wal_needs_no_proof),
 		cmocka_unit_test(a_majority_must_be_eight_times_faster),

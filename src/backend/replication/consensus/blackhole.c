@@ -9,7 +9,8 @@
  *
  * A leader behind a black hole still serves reads and leases, which a successor with equally bad
  * paths could not.  So the followers first test their paths to each other with padded probes, as in
- * packetization layer path MTU discovery (RFC 4821).
+ * packetization layer path MTU discovery (RFC 4821).  A leader that has resigned sends the same probes,
+ * to learn when it is fit to lead again [raft-33].
  *
  * src/backend/replication/consensus/blackhole.c
  */
@@ -53,12 +54,18 @@ has_quorum_without_leader(const Consensus *c)
 		   c->raft.voters_count / 2;
 }
 
-/* A probe is a FENCE with a payload, and its response a FENCED with one.  Older versions ignore it. */
+/*
+ * A probe is a FENCE with a payload, and its response a FENCED with one.  Both are padded, because a
+ * path can fail in one direction.  Older versions ignore the probe, or respond with a short payload.
+ */
 static void
-send_padded(Consensus *c, PeerMessageKind kind, uint64_t to, uint64_t bytes)
+send_padded(Consensus *c, PeerMessageKind kind, uint64_t to)
 {
 	static alignas(8) const uint8_t padding[PROBE_BYTES];
+	uint64_t bytes = Min(PROBE_BYTES, c->raft.options.message_bytes / 4);
 
+	if (kind == PEER_FENCED && FAULT(probe_response_unpadded))
+		bytes = sizeof(uint64_t);
 	outbox_send(c, &(PeerMessage){.kind = kind,
 								  .raft = {.to = to, .term = c->raft.hard_state.term},
 								  .id = {.member_id = kind == PEER_FENCE ? c->raft.member_id : to},
@@ -66,15 +73,15 @@ send_padded(Consensus *c, PeerMessageKind kind, uint64_t to, uint64_t bytes)
 								  .payload = {padding, bytes}});
 }
 
-/* Returns true if a majority without the leader has responded to recent probes. */
-static bool
-test_paths_to_followers(Consensus *c)
+/* Probes all voting data members but `except`, and returns how many have responded recently. */
+static uint32_t
+probe_paths(Consensus *c, uint64_t except)
 {
 	BlackHole *state = &c->blackhole;
 	const Raft *raft = &c->raft;
 	uint64_t interval_ns = BLOCKED_ELECTIONS * c->election_ns;
 	bool is_due = c->now_ns >= state->next_probe_ns;
-	uint32_t votes = 1 + raft->witness.votes;
+	uint32_t confirmed = 0;
 
 	if (is_due)
 		state->next_probe_ns = c->now_ns + interval_ns;
@@ -83,14 +90,29 @@ test_paths_to_followers(Consensus *c)
 		uint64_t id = raft->configuration.members[i].id;
 		uint64_t confirmed_ns = state->followers[i].confirmed_ns;
 
-		if (raft->configuration.members[i].is_learner || id == raft->member_id ||
-			id == raft->leader_id)
+		if (raft->configuration.members[i].is_learner || id == raft->member_id || id == except)
 			continue;
 		if (is_due)
-			send_padded(c, PEER_FENCE, id, Min(PROBE_BYTES, raft->options.message_bytes / 4));
-		votes += confirmed_ns != 0 && c->now_ns - confirmed_ns < interval_ns;
+			send_padded(c, PEER_FENCE, id);
+		confirmed += confirmed_ns != 0 && c->now_ns - confirmed_ns < interval_ns;
 	}
-	return votes > raft->voters_count / 2;
+	return confirmed;
+}
+
+/*
+ * A successor must reach a majority without the leader.  A member that is cut off may count the leader,
+ * but the witness alone says nothing about its path.
+ */
+static bool
+paths_work(Consensus *c)
+{
+	const Raft *raft = &c->raft;
+	uint32_t needed = raft->voters_count / 2 - raft->witness.votes;
+
+	if (raft->is_cut_off)
+		return probe_paths(c, 0) >= Max(needed, 1);
+	return (c->stalls.leader_flags & HEALTH_TEST_PATHS) != 0 &&
+		   probe_paths(c, raft->leader_id) >= needed;
 }
 
 static void
@@ -109,8 +131,7 @@ check_path_to_leader(Consensus *c)
 		state->flags |= HEALTH_STARVED;
 	if (blockage_lasts(c, &path->outbound))
 		state->flags |= HEALTH_CANNOT_FORWARD;
-	if ((c->stalls.leader_flags & HEALTH_TEST_PATHS) != 0 && raft->votes &&
-		test_paths_to_followers(c))
+	if (raft->votes && paths_work(c))
 		state->flags |= HEALTH_PATHS_WORK;
 }
 
@@ -203,7 +224,7 @@ blackhole_take_probe(Consensus *c, const PeerMessage *message)
 		c->blackhole.followers[i].confirmed_ns = c->now_ns;
 	/* A member with a stalled disk could not vote. */
 	else if (message->kind == PEER_FENCE && (c->health.ills & ILL_FLUSH) == 0)
-		send_padded(c, PEER_FENCED, message->raft.from, sizeof(uint64_t));
+		send_padded(c, PEER_FENCED, message->raft.from);
 	return true;
 }
 

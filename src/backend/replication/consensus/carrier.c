@@ -401,10 +401,12 @@ carrier_send(PeerOps *self, const PeerMessage *message)
 {
 	Carrier *carrier = carrier_of(self);
 	/*
-	 * A FENCE must not overtake a PROPOSE, so messages that may bring entries share one link.  All
-	 * other messages use the second link, where they do not wait for entries.
+	 * A FENCE must not overtake a PROPOSE, so messages that may bring entries share one link.  So
+	 * does the response to a path probe, which a black hole may block.  All other messages use the
+	 * second link, where they do not wait for entries.
 	 */
 	bool in_order = message->kind == PEER_PROPOSE || message->kind == PEER_FENCE ||
+					(message->kind == PEER_FENCED && message->payload.length > 0) ||
 					(message->kind == PEER_RAFT && message->raft.kind == MESSAGE_APPEND);
 	alignas(8) uint8_t head[PEER_FRAME_HEAD_MAX];
 	Bytes body = message->payload;

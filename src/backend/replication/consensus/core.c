@@ -426,6 +426,7 @@ core_tick(Consensus *c, bool is_ill)
 					  .random = core_random(c),
 					  .is_ill = is_ill,
 					  .is_held = core_is_held(c),
+					  .paths_work = (c->blackhole.flags & HEALTH_PATHS_WORK) != 0,
 					  .is_wal_full = c->append.full_turn >= c->tick_turn,
 					  .is_removed = atomic_load(&c->shm->requests->member_removed) != 0,
 					  .is_deserted = core_is_deserted(c),

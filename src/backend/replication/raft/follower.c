@@ -28,7 +28,7 @@ hear(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 		raft_become_follower(raft, raft->hard_state.term, message->from, update);
 	}
 	raft->elapsed = 0;
-	raft->abstain_ticks = 0;
+	raft->is_cut_off &= !FAULT(leader_ends_cut_off);
 }
 
 /* ---- entries -------------------------------------------------------------------------------- */

@@ -277,7 +277,6 @@ backoff_ticks(const Raft *raft)
 void
 raft_resignation_tick(Raft *raft)
 {
-	raft->abstain_ticks -= raft->abstain_ticks > 0;
 	raft->tenure_ticks += raft->leader_id != 0;
 	/* The current leader has outlasted its own backoff, which is about the same. */
 	if (raft->tenure_ticks > 4 * backoff_ticks(raft))
@@ -295,15 +294,12 @@ is_better_successor(const RaftProgress *progress, const RaftProgress *than)
 
 /*
  * A transfer cannot work, because no successor can get the whole log.  The leader's longer log would
- * win the next election too, so it abstains.  That must outlast the slowest candidate's election,
- * because that member's log may be longer than the successor's.
+ * win the next election too, so it stays out until its own probes pass [raft-33].
  */
 void
 raft_resign(Raft *raft, RaftUpdate *update)
 {
-	uint32_t abstention = RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
 	const RaftProgress *successor = NULL;
-	uint32_t slowest = 0;
 
 	Check(raft->role == ROLE_LEADER);
 	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft) &&
@@ -313,17 +309,15 @@ raft_resign(Raft *raft, RaftUpdate *update)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (!could_lead(raft, progress))
-			continue;
-		slowest = Max(slowest, progress->health.flush_ticks);
-		if (((progress->health.flags & HEALTH_PATHS_WORK) != 0 || FAULT(successor_not_probed)) &&
+		if (could_lead(raft, progress) &&
+			((progress->health.flags & HEALTH_PATHS_WORK) != 0 || FAULT(successor_not_probed)) &&
 			(successor == NULL || is_better_successor(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))
 		return;
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
-	raft->abstain_ticks = abstention + 2 * raft_vote_ticks(raft, slowest);
+	raft->is_cut_off = !FAULT(resigned_leader_campaigns);
 	raft->resignations = Min(raft->resignations + 1, BACKOFF_STEPS_MAX);
 	raft_message(raft, update, MESSAGE_TIMEOUT_NOW, successor->id);
 }

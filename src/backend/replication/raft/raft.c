@@ -16,6 +16,8 @@
 #define DESERTED_TICKS 2
 /* [raft-32] Limits what a dead candidate costs after a long disk stall, in election timeouts. */
 #define VOTE_GRACE_TIMEOUTS 4
+/* [raft-33] This outlasts the others' election: 8 timeouts, plus two votes of at most 16. */
+#define CUT_OFF_TIMEOUTS 40
 
 Status
 raft_init(Raft *raft, const RaftStart *start)
@@ -99,19 +101,23 @@ raft_reads_are_local(const Raft *raft)
 
 /*
  * The other members may all lack an entry that only this one has.  Then they cannot win, and an ill
- * leader is better than none: it brings them the entry, and hands over.  Likewise, no other member can
- * commit a change that leaves this one as the only voter [raft-29].
+ * leader is better than none: it brings them the entry, and hands over.  The same holds for a member
+ * that is cut off, whose path may have healed.  Likewise, no other member can commit a change that
+ * leaves this one as the only voter [raft-29].
  */
 static bool
 may_campaign(const Raft *raft)
 {
-	bool is_last_resort =
-		(raft_pending_shrink(raft) != NULL && !raft_is_leaving(raft)) ||
-		raft->leaderless_ticks >= RAFT_LAST_RESORT_TIMEOUTS * raft->options.election_ticks;
+	uint32_t timeouts = raft->is_cut_off ? CUT_OFF_TIMEOUTS
+						: raft->is_ill   ? RAFT_LAST_RESORT_TIMEOUTS
+										 : 0;
+	bool is_needed = raft_pending_shrink(raft) != NULL && !raft_is_leaving(raft);
 
+	if (raft->is_cut_off && FAULT(cut_off_never_campaigns))
+		return false;
 	return raft->votes && !raft->is_removed && !raft_is_stalled(raft) && !raft_floor_bars(raft) &&
-		   raft->snapshot.installing == 0 && raft->abstain_ticks == 0 &&
-		   (!raft->is_ill || is_last_resort);
+		   raft->snapshot.installing == 0 &&
+		   (is_needed || raft->leaderless_ticks >= timeouts * raft->options.election_ticks);
 }
 
 static void
@@ -176,6 +182,8 @@ step_tick(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	}
 	raft->random ^= event->random;
 	raft->is_ill = event->is_ill;
+	if (event->paths_work && !FAULT(cut_off_for_ever))
+		raft->is_cut_off = false;
 	raft_resignation_tick(raft);
 	raft->witness.asked_ticks++;
 	raft->witness.calm_ticks -= raft->witness.calm_ticks > 0;

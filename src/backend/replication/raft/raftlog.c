@@ -281,7 +281,8 @@ raft_message(Raft *raft, RaftUpdate *update, RaftMessageKind kind, uint64_t to)
 							 .commit_index = raft->commit_index,
 							 .commit_term = raft->commit_term,
 							 .is_ill = raft_is_stalled(raft) || raft->is_ill ||
-									   raft_has_vote_floor(raft) || raft->abstain_ticks > 0,
+									   raft_has_vote_floor(raft) ||
+									   (raft->is_cut_off && !FAULT(cut_off_looks_healthy)),
 							 .depends_on = raft->hard_state_end};
 	return message;
 }

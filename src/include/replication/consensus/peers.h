@@ -24,7 +24,7 @@
  * message that comes after a higher number.  So a PROPOSE may be lost, delayed or doubled too: it
  * is executed at most once, and after FENCED its sender knows whether it was lost.
  *
- * With a payload, FENCE and FENCED are a path probe between followers and its response (blackhole.c).
+ * With a payload, FENCE and FENCED are a path probe and its response (blackhole.c).
  *
  * Questions about leases.  Only the leader can answer them.  One message holds many:
  *

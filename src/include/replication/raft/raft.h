@@ -225,6 +225,7 @@ typedef struct RaftEvent
 	uint64_t random;   /* TICK: 64 new random bits */
 	bool is_removed;   /* TICK: this member was removed, although its log may not say so */
 	bool is_held;      /* TICK: this member must not campaign */
+	bool paths_work;   /* TICK: this member's padded probes reach a majority */
 	/* TICK: the applier or the reading of pages makes no progress. */
 	bool is_ill;
 	/*
@@ -526,7 +527,7 @@ typedef struct Raft
 	uint32_t finished_ticks; /* the same without the flush in progress */
 	bool is_timing_flush;    /* stall_mark has advanced, so reaching it gives a sample */
 	bool is_ill;             /* the value of RaftEvent.is_ill at the last tick */
-	uint32_t abstain_ticks;  /* it has resigned, and does not campaign for so long */
+	bool is_cut_off;         /* it has resigned, and its probes have not passed since [raft-33] */
 	uint32_t resignations;   /* since a leader has lasted */
 	uint32_t tenure_ticks;   /* for so long this term has had a leader */
 	/* The next three fields are used by a candidate. */

@@ -283,15 +283,6 @@ raft_resignation_tick(Raft *raft)
 		raft->resignations = 0;
 }
 
-/* Voters with faster disks than the candidate's would turn to another one before it can win. */
-static bool
-is_better_successor(const RaftProgress *progress, const RaftProgress *than)
-{
-	return is_better_target(progress, than) ||
-		   (!is_better_target(than, progress) &&
-			progress->health.flush_ticks < than->health.flush_ticks);
-}
-
 /*
  * A transfer cannot work, because no successor can get the whole log.  The leader's longer log would
  * win the next election too, so it stays out until its own probes pass [raft-33].
@@ -311,7 +302,7 @@ raft_resign(Raft *raft, RaftUpdate *update)
 
 		if (could_lead(raft, progress) &&
 			((progress->health.flags & HEALTH_PATHS_WORK) != 0 || FAULT(successor_not_probed)) &&
-			(successor == NULL || is_better_successor(progress, successor)))
+			(successor == NULL || is_better_target(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))

@@ -48,6 +48,19 @@ def test_by_archive_simulator(build, name, where):
     assert ended.returncode == 1 and 'VIOLATION of "%s"' % rule in ended.stdout
 
 
+@pytest.mark.parametrize("name, where", [row for row in ROWS if "@" in row[1]])
+def test_by_pinned_seed(build, name, where):
+    """The seed passes, and fails with the mutation.  A change of timing can end that: pin another seed then."""
+    mode, seed, ops = re.fullmatch(r"(\w+)@(\d+)(?:,(\d+))?", where).groups("100")
+    if mode == "archive":
+        command = [build + "-faults/test/sim/archive_simulator", "--first", seed, "--seeds", "1"]
+    else:
+        command = [build + "-faults/test/sim/simulator", "--" + mode, "--seed", seed, "--ops", ops]
+    intact, mutated = run(command), run(command + ["--fault", name])
+    assert intact.returncode == 0, intact.stdout
+    assert mutated.returncode == 1 and "seed %s: VIOLATION" % seed in mutated.stdout
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("name, where", [row for row in ROWS if row[1].rpartition("/")[2].isdigit()])
 def test_by_simulator(build, name, where):

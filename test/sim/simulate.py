@@ -73,64 +73,6 @@ def test_archive(build, run_tap, seeds):
     run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [109658, 113658, 201444, 201958, 208392, 407761, 518232, 518523, 601240, 619552, 701029, 717556])
-def test_archive_regressions(build, run_tap, seed):
-    run_tap(build + "/test/sim/archive_simulator", *arguments([seed]))
-
-
-@pytest.mark.slow
-@pytest.mark.plain
-@pytest.mark.parametrize("mode, seed, event", [
-    ("disasters", "5015386 --ops 74", "commits a second history id"),
-    ("disasters", "6004945 --ops 88", "has forgotten a leader"),
-    ("disasters", 7002600, "has forgotten a leader"),
-    ("disasters", 7010316, "is still empty, and follows history"),
-    ("disasters", "7016603 --ops 92", "its snapshot does not continue the Raft log"),
-    ("disasters", 7019200, "reports corruption: the operator stops it"),
-    ("repairs", 6010848, "precedes the fork"),
-    ("auto", 9701310, "forcing has lost the list"),
-    ("liveness", 7009329, "the witness gets its lost record back"),
-])
-def test_rare_events(build, mode, seed, event):
-    """About one seed in 10,000 reaches each of these.  If a seed loses its event, vary its --ops, or find another one with --counts."""
-    trace = subprocess.check_output([build + "/test/sim/simulator", "--" + mode, "--seed", *str(seed).split(), "--trace"], stderr=subprocess.STDOUT, text=True)
-    assert event in trace
-
-
-@pytest.mark.slow
-def test_removed_before_applying_anything(simulate):
-    simulate([9602052], "--auto")
-
-
-@pytest.mark.slow
-def test_lone_member_and_other_store_lost(simulate):
-    simulate([9417107], "--disasters")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [pytest.param(10503206, id="corrupt-wal-after-forcing"), pytest.param(10602230, id="corrupt-before-first-election"),
-                                  pytest.param(10602897, id="floor-ended-by-restored-leader"),
-                                  pytest.param(10708277, id="one-of-two-corrupt-before-first-election"), pytest.param(10719058, id="forgotten-write-refused")])
-def test_disaster_regressions(simulate, seed):
-    simulate([seed], "--disasters")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [pytest.param(6016928, id="deleted-data-file"), pytest.param(6019328, id="repeated-run"),
-                                  pytest.param(10203749, id="forgotten-snapshot"), pytest.param(10604494, id="source-too-old")])
-def test_repair_regressions(simulate, seed):
-    simulate([seed], "--repairs")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [pytest.param(7005600, id="rival-candidates"), pytest.param(7011508, id="rival-after-witness"),
-                                  pytest.param(10300696, id="return-to-slow-member"), pytest.param(10411633, id="slow-rival-of-successor"),
-                                  pytest.param(10613539, id="two-black-holes")])
-def test_liveness_regressions(simulate, seed):
-    simulate([seed], "--liveness")
-
-
 @pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))

@@ -59,7 +59,9 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 		 own != NULL && successor != NULL && earlier < own; earlier++)
 		if (earlier->id == own->id && earlier->token == own->token &&
 			lineage_replacer(catalog, earlier, BY_OWN_TOKEN | BY_EMPTY) == NULL &&
-			catalog_measure(catalog, earlier)->end.index > catalog_measure(catalog, own)->end.index)
+			(catalog_measure(catalog, earlier)->end.index >
+				 catalog_measure(catalog, own)->end.index ||
+			 FAULT(archive_old_directory_frees)))
 			successor = NULL;
 	if (catalog->is_incomplete)
 		return destination_result(place, false);

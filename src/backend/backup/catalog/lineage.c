@@ -127,7 +127,8 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 		if (parent == NULL || parent->id != history->id ||
 			(is_same_cluster(other, history) &&
 			 (has_outrun(catalog, other, parent) ||
-			  (other->sequence == parent->sequence && !parent->has_backup)) &&
+			  (other->sequence == parent->sequence && !parent->has_backup &&
+			   !FAULT(archive_empty_twin_is_parent))) &&
 			 other->has_backup))
 			parent = other;
 	}
@@ -381,7 +382,7 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 		bool applies = entry->history_id != 0 &&
 					   (entry->history_id != own->id || entry->sequence < own->sequence);
 
-		if (applies && !is_settled(catalog, own, entry) &&
+		if (applies && (!is_settled(catalog, own, entry) || FAULT(archive_choice_extended)) &&
 			!catalog_put_record(catalog, own, *entry))
 			return false;
 	}

@@ -233,7 +233,8 @@ tokens_judge(Catalog *catalog, CatalogHistory *own)
 	verdict.last_sign_ns = last_sign_ns(catalog, own);
 	verdict.successor = find_twins(catalog, own, &verdict);
 	/* A descendant that begins during a choice gets the same number. */
-	while (own->is_chosen && begin > catalog->histories && begin[-1].sequence == own->sequence)
+	while (own->is_chosen && !FAULT(archive_same_number_missed) && begin > catalog->histories &&
+		   begin[-1].sequence == own->sequence)
 		begin--;
 	for (CatalogHistory *later = begin; later < catalog->histories + catalog->history_count;
 		 later++)
@@ -246,7 +247,8 @@ tokens_judge(Catalog *catalog, CatalogHistory *own)
 		if (verdict.successor != NULL && lineage_follows(catalog, later, verdict.successor) &&
 			catalog_measure(catalog, later)->has_files)
 			verdict.successor = later;
-		if (!branches_off(catalog, own, later) && !may_lack_record(catalog, own, later))
+		if (!branches_off(catalog, own, later) &&
+			(!may_lack_record(catalog, own, later) || FAULT(archive_record_assumed)))
 			continue;
 		verdict.descendant = catalog_measure(catalog, later);
 		first = first_directory(catalog, later);

@@ -187,7 +187,7 @@ wait_for_log(Consensus *c)
 
 	if (c->raft.commit_index < repair->index)
 	{
-		if (!snapshot_may_follow_commit(c))
+		if (!snapshot_may_follow_commit(c) && !FAULT(foreign_snapshot_awaited))
 			fail_attempt(c, "its snapshot does not continue the Raft log");
 		return;
 	}

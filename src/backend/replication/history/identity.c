@@ -82,7 +82,8 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 		raft_configuration_find(&members, found->member_id) < members.member_count ||
 		atomic_load(&shm->requests->member_removed) != 0;
 	/* The entry stays pending after replay if a joining member has committed only a part of its batch. */
-	if (is_pending && (identity->history.id != 0 || has_not_applied_own_addition(shm)))
+	if (is_pending && (identity->history.id != 0 ||
+					   (has_not_applied_own_addition(shm) && !FAULT(half_joined_is_member))))
 		identity->is_member = false;
 	return true;
 }

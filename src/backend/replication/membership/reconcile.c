@@ -530,7 +530,8 @@ reconcile_plan(Reconciler *r, const Snapshot *snapshot, uint64_t now_ns, Reconci
 	if (check_complete(r) && r->state == DECLARED_FIRST)
 		(void) propose_list(r, "the new cluster has reached its declared size", action);
 	/* [membership-6] Its list may be outdated, and only a cluster that serves can get another. */
-	else if (r->state == DECLARED_FIRST && r->history.parent != 0)
+	else if (r->state == DECLARED_FIRST && r->history.parent != 0 &&
+			 !FAULT(auto_forced_awaits_size))
 		(void) propose_list(r, "the forced cluster does not wait for its declared size", action);
 	else
 		plan_probe(r, claim, now_ns, action);

@@ -401,7 +401,10 @@ extern void data_export(const char *directory, int file);
 /* Opens the file, and checks its digest if it has one.  Ends the program if anything is wrong. */
 extern void dbfile_open(BoltFile *file, const char *path);
 
-/* ==== snapshot.c ==== */
+/* ==== snapshotsave.c ==== */
+
+extern RunCommand run_snapshot_save;
+extern Flag snapshot_save_flags[];
 
 /*
  * Saves a snapshot of the server and returns 0.  `deadline` is a time of client_now().  If the

@@ -18,6 +18,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/offline.o
 RUSDCTL_OBJS += src/bin/rusdctl/selection.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshot.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshotlist.o
+RUSDCTL_OBJS += src/bin/rusdctl/snapshotsave.o
 RUSDCTL_OBJS += src/bin/rusdctl/support.o
 RUSDCTL_OBJS += src/bin/rusdctl/discovery.o
 RUSDCTL_OBJS += src/bin/rusdctl/endpoint.o

@@ -1,0 +1,282 @@
+/*
+ * snapshotsave.c
+ *	  Saves the snapshot of a server or a stopped member.
+ *
+ * src/bin/rusdctl/snapshotsave.c
+ */
+#include "rusd_fe.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/port/filelock.h"
+#include "base/utils/progress.h"
+#include "ctl.h"
+#include "etcdformat/bolt/schema.h"
+
+/* The file that is being saved.  It gets its final name only when it is complete and synced. */
+typedef struct Save
+{
+	const char *part; /* name of the unfinished file; NULL: there is none */
+	int fd;
+	uint64_t size;
+	uint64_t database_bytes; /* without the digest */
+	const char *version;
+} Save;
+
+static Save save;
+
+void
+snapshot_discard(void)
+{
+	if (save.part != NULL)
+		(void) unlink(save.part);
+}
+
+does_not_return static void
+fail_writing(const char *path)
+{
+	ctl_fail(EXIT_IO, "%s: %s", path, strerror(errno));
+}
+
+int
+snapshot_begin(const char *path)
+{
+	static const char descriptors[] = "/proc/self/fd/";
+	const char *part = ctl_printf("%s.part", path);
+	char link[sizeof(descriptors) - 1];
+	struct stat there, ours;
+	int lock_error;
+	bool is_new;
+
+	/*
+	 * The finished file replaces whatever has its name.  Run by root, that could be a device, or the
+	 * link /dev/stdout, which all programs of the machine need.
+	 */
+	if (stat(path, &there) == 0 &&
+		(!S_ISREG(there.st_mode) || (readlink(path, link, sizeof(link)) == (ssize_t) sizeof(link) &&
+									 memcmp(link, descriptors, sizeof(link)) == 0)))
+		ctl_fail(EXIT_IO, "%s: not a regular file; save to a file first", path);
+	save.fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	is_new = save.fd >= 0;
+	if (!is_new && errno == EEXIST)
+		save.fd = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (save.fd < 0)
+		fail_writing(part);
+	/* Another process may be saving into this file, or have completed and renamed it meanwhile. */
+	lock_error = file_lock_open(save.fd, true, 0) == FILE_LOCK_FREE ? 0 : errno;
+	if (lock_error == EWOULDBLOCK || fstat(save.fd, &ours) != 0 || stat(part, &there) != 0 ||
+		ours.st_dev != there.st_dev || ours.st_ino != there.st_ino)
+		ctl_fail(EXIT_ERROR, "%s: another save to this file is in progress", part);
+	if (lock_error != 0 && !is_new)
+		ctl_fail(
+			EXIT_ERROR,
+			"%s: could not take a lock, so another save may be in progress: %s; choose another "
+			"file name",
+			part, strerror(lock_error));
+	/*
+	 * An earlier process that was killed may have left a longer file, or a file that everybody can
+	 * read.  On a volume of SMB the file may belong to somebody else, and its mode is that of the
+	 * volume.
+	 */
+	if (ftruncate(save.fd, 0) != 0 || (fchmod(save.fd, 0600) != 0 && errno != EPERM))
+		fail_writing(part);
+	save.part = part;
+	(void) atexit(snapshot_discard);
+	(void) at_quick_exit(snapshot_discard);
+	return save.fd;
+}
+
+/*
+ * A scheduled save of a cluster that has lost its data must not replace the last backup of that data.
+ * So a file with a higher revision is renamed instead.
+ */
+static void
+keep_later_snapshot(const char *path, uint64_t revision)
+{
+	uint64_t later;
+	const char *kept;
+	BoltFile file;
+
+	if (bolt_open(&file, path) != RUSD_OK)
+		return;
+	later = schema_newest_revision(&file);
+	bolt_close(&file);
+	if (later <= revision)
+		return;
+	kept = ctl_printf("%s.revision-%" PRIu64, path, later);
+	for (int i = 2; access(kept, F_OK) == 0; i++)
+		kept = ctl_printf("%s.revision-%" PRIu64 ".%d", path, later, i);
+	if (rename(path, kept) != 0)
+		fail_writing(kept);
+	(void) fprintf(stderr,
+				   "Warning: the new snapshot has revision %" PRIu64
+				   ", but %s had revision %" PRIu64 ": kept it as %s\n",
+				   revision, path, later, kept);
+}
+
+void
+snapshot_finish(const char *path, bool may_replace)
+{
+	char *folder = dirname(ctl_printf("%s", path));
+	BoltFile file;
+	uint64_t revision;
+	int directory;
+
+	if (fsync(save.fd) != 0)
+		fail_writing(save.part);
+	/* A stream that was cut off may end without an error.  Only the digest proves that all is there. */
+	dbfile_open(&file, save.part);
+	if (file.digest == NULL)
+		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
+	revision = schema_newest_revision(&file);
+	save.database_bytes = file.meta.end * file.meta.page_size;
+	bolt_close(&file);
+	if (!may_replace && access(path, F_OK) == 0)
+		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
+	keep_later_snapshot(path, revision);
+	if (rename(save.part, path) != 0)
+		fail_writing(path);
+	save.part = NULL;
+	close(save.fd);
+	directory = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	/* EINVAL: this file system cannot sync a directory. */
+	if (directory < 0 || (fsync(directory) != 0 && errno != EINVAL))
+		fail_writing(folder);
+	close(directory);
+}
+
+static void
+take_answers(Rpc *stream, Progress *progress)
+{
+	ProtobufCMessage *message;
+
+	while ((message = rpc_next_message(stream)) != NULL)
+	{
+		const Etcdserverpb__SnapshotResponse *answer =
+			(const Etcdserverpb__SnapshotResponse *) message;
+
+		for (size_t done = 0; done < answer->blob.len;)
+		{
+			ssize_t n = write(save.fd, answer->blob.data + done, answer->blob.len - done);
+
+			if (n < 0 && errno != EINTR)
+				fail_writing(save.part);
+			done += (size_t) Max(n, 0);
+		}
+		save.size += answer->blob.len;
+		if (progress->all == 0)
+			progress->all = save.size + answer->remaining_bytes;
+		if (save.version == NULL && answer->version != NULL && *answer->version != '\0')
+			save.version = ctl_printf("%s", answer->version);
+		progress_show(progress, save.size);
+		protobuf_c_message_free_unpacked(message, NULL);
+	}
+}
+
+/* Returns 0, or an exit status with the reason in *why. */
+static int
+snapshot_receive(Client *client, int64_t deadline, const char **why)
+{
+	Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
+	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+	Progress progress = progress_begin_plain("saving", 0);
+	Rpc *stream = rpc_open(client, &snapshot_method);
+	bool is_late = false;
+	const char *text;
+	int code = RPC_OK;
+
+	if (stream == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	rpc_send(stream, &request.base);
+	rpc_finish(stream);
+	for (take_answers(stream, &progress); !is_late && !rpc_ended(stream, &code, &text);
+		 take_answers(stream, &progress))
+	{
+		client_wait(client, &interrupt, 1, deadline);
+		if (interrupt.revents != 0)
+			ctl_fail(EXIT_INTERRUPTED, "interrupted");
+		is_late = client_now() >= deadline;
+	}
+	progress_end(&progress);
+	if (is_late)
+		*why = "context deadline exceeded";
+	else if (code != RPC_OK)
+		*why = ctl_rpc_error(code, text);
+	rpc_close(stream);
+	return is_late || code != RPC_OK ? EXIT_INTERRUPTED : 0;
+}
+
+int
+snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **why)
+{
+	int status;
+
+	/* Otherwise a signal could end the program and leave an unfinished file. */
+	(void) interrupt_fd();
+	save = (Save){.part = NULL};
+	(void) snapshot_begin(path);
+	status = snapshot_receive(client, deadline, why);
+	if (status == 0)
+	{
+		snapshot_finish(path, true);
+		return 0;
+	}
+	snapshot_discard();
+	save.part = NULL;
+	close(save.fd);
+	return status;
+}
+
+static const char *from_data_dir;
+
+Flag snapshot_save_flags[] = {{"data-dir", FLAG_TEXT, &from_data_dir,
+							   "data directory of a stopped rusd member, instead of an endpoint"},
+							  {0}};
+
+/* The snapshot's values are not compressed, so it can exceed the quota.  Standard output is etcdctl's. */
+static int
+report_saved(const char *path)
+{
+	printf("Snapshot saved at %s\n", path);
+	if (save.version != NULL)
+		printf("Server version %s\n", save.version);
+	fflush(stdout);
+	/* cron mails anything on standard error. */
+	if (isatty(STDERR_FILENO))
+		fprintf(stderr,
+				"To restore it, etcd would need a --quota-backend-bytes above %" PRIu64 " (%s)\n",
+				save.database_bytes, human_bytes(save.database_bytes));
+	return 0;
+}
+
+int
+run_snapshot_save(int argc, char **argv)
+{
+	/* There is no limit unless the option is given. */
+	int64_t deadline = is_given("command-timeout") ? client_now() + ctl.command_timeout : INT64_MAX;
+	const char *why;
+	Client *client;
+	int status;
+
+	if (argc != 1)
+		ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
+	if (from_data_dir != NULL)
+	{
+		data_export(from_data_dir, snapshot_begin(argv[0]));
+		snapshot_finish(argv[0], true);
+		return report_saved(argv[0]);
+	}
+	if (ctl.endpoint_count != 1)
+		ctl_fail(EXIT_INTERRUPTED,
+				 "snapshot must be requested to one selected node, not multiple [%s]",
+				 joined(ctl.endpoints, ctl.endpoint_count, " "));
+	client = ctl_await(ctl.endpoints[0], &why);
+	status = client != NULL ? snapshot_fetch(client, argv[0], deadline, &why) : EXIT_BAD_CONNECTION;
+	client_close(client);
+	if (status != 0)
+		ctl_fail(status, "%s", why);
+	return report_saved(argv[0]);
+}

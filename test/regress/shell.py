@@ -34,7 +34,8 @@ COMP_LINE=$2 COMP_POINT=${#2}
 _rusdctl
 printf '%s\\n' "${COMPREPLY[@]}"
 """
-    done = subprocess.run(["bash", "-c", script, "bash", ctl, line.replace("rusdctl", ctl, 1)], capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run(["bash", "-c", script, "bash", ctl, line.replace("rusdctl", ctl, 1)], capture_output=True, text=True, timeout=PATIENCE,
+                          env=dict(os.environ, RUSDCTL_ENDPOINTS="unix://" + os.path.join(tempfile.gettempdir(), "no-server")))
     check(done.returncode == 0 and done.stderr == "", "bash: %s" % done.stderr)
     found = [x for x in done.stdout.splitlines() if x]
     return [x for x in found if x != "nospace"], "nospace" not in found

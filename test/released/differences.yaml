@@ -16,6 +16,11 @@
 #   value:      a glob pattern, such as server/256MiB/*/max-connections
 
 288c6b6:
+  - suite: test/regress/regress.py
+    file: test/regress/expected/help.out
+    lifted: ls is a command
+    old: "! Error: unknown command \"ls\" for \"rusdctl\"\n! \n! Did you mean this?\n! \tget --prefix --keys-only\n! \n! Run 'rusdctl --help' for usage.\n[exit 1]\n"
+    new: ''
   - value: server/*/large-requests/max-connections
     lifted: connections share the request memory that a raised --max-request-bytes adds
   - suite: test/regress/snapshots.py

@@ -23,6 +23,7 @@
 
 /* The connection of ctl_attempt(). */
 static Client *default_client;
+int ctl_attempt_code;
 
 void
 ctl_pause(void)
@@ -356,6 +357,7 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 
 		*error = NULL;
 		*status = EXIT_BAD_CONNECTION;
+		ctl_attempt_code = RPC_OK;
 		if (default_client == NULL)
 		{
 			endpoint = 0;
@@ -366,6 +368,7 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 			void *reply = NULL;
 			int code = ctl_call_on(default_client, method, request, &reply, error);
 
+			ctl_attempt_code = code;
 			if (code == RPC_OK)
 				return reply;
 			*status = EXIT_ERROR;

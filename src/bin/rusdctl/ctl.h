@@ -151,8 +151,18 @@ extern void print_general_help(void);
 /* `group` is the group that has the command, or NULL if it is in none. */
 extern void print_command_help(const Command *group, const Command *command);
 extern int print_version(void);
-/* Prints words that could complete the last argument, for the completion scripts of shells. */
-extern int run_complete(int argc, char **argv);
+/*
+ * Prints the commands and options that could complete the last word, for the completion scripts.  If
+ * that word is an argument, returns its command, and otherwise NULL.
+ */
+extern const Command *complete_syntax(int argc, char **argv);
+
+/* ==== ls.c ==== */
+
+extern RunCommand run_ls;
+extern Flag ls_flags[];
+/* Prints the keys that could complete the last word, or nothing.  May end the program silently. */
+extern void complete_keys(const Command *command, int argc, char **argv);
 
 /* ==== rusdctl.c: the commands ==== */
 
@@ -309,6 +319,8 @@ extern void *member_call_and_warn(const RpcMethod *method, const ProtobufCMessag
 /* Like ctl_call(), but returns NULL on failure, with the exit status in *status. */
 extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *status,
 						 const char **error);
+/* The gRPC status of its last call, or RPC_OK if it could not connect. */
+extern int ctl_attempt_code;
 /* Waits a moment.  Call this when all endpoints have failed, before you try them again. */
 extern void ctl_pause(void);
 

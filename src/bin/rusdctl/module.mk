@@ -11,6 +11,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/check.o
 RUSDCTL_OBJS += src/bin/rusdctl/options.o
 RUSDCTL_OBJS += src/bin/rusdctl/lock.o
 RUSDCTL_OBJS += src/bin/rusdctl/locks.o
+RUSDCTL_OBJS += src/bin/rusdctl/ls.o
 RUSDCTL_OBJS += src/bin/rusdctl/client.o
 RUSDCTL_OBJS += src/bin/rusdctl/connect.o
 RUSDCTL_OBJS += src/bin/rusdctl/proxy.o

@@ -52,10 +52,7 @@ find_command(const Command *list, const char *name)
 static const struct
 {
 	const char *name, *today;
-} habits[] = {{"set", "put"},
-			  {"ls", "get --prefix --keys-only"},
-			  {"rm", "del"},
-			  {"cluster-health", "endpoint health --cluster"}};
+} habits[] = {{"set", "put"}, {"rm", "del"}, {"cluster-health", "endpoint health --cluster"}};
 
 /*
  * Returns a line for each command that the user may have meant.  A command in `list` counts if its
@@ -621,7 +618,8 @@ options_environment(void)
 /*
  * The scripts do not contain the names of commands.  They run "rusdctl __complete WORD...", where
  * the last word is the one to complete.  That prints one candidate per line, followed by a tab and
- * a description.  So an installed script also works with later versions of rusdctl.
+ * a description.  So an installed script also works with later versions of rusdctl.  A key has the
+ * description "key" or "prefix".
  */
 
 /* ---- candidates ---- */
@@ -689,20 +687,19 @@ complete_word(const char *word, const Command *list, Flag *own, const Flag *valu
 	}
 }
 
-int
-run_complete(int argc, char **argv)
+const Command *
+complete_syntax(int argc, char **argv)
 {
 	/* the commands that the next word may name, or NULL if it must be an argument */
 	const Command *list = commands;
 	Flag *own = NULL;
 	const Flag *value_of = NULL;
+	const Command *command = NULL;
 
 	if (argc == 0)
-		return 0;
+		return NULL;
 	for (int i = 0; i + 1 < argc; i++)
 	{
-		const Command *command;
-
 		if (value_of != NULL)
 		{
 			value_of = NULL;
@@ -719,7 +716,7 @@ run_complete(int argc, char **argv)
 		list = command != NULL ? command->group : NULL;
 	}
 	complete_word(argv[argc - 1], list, own, value_of);
-	return 0;
+	return value_of == NULL && *argv[argc - 1] != '-' ? command : NULL;
 }
 
 /* ---- scripts ---- */

@@ -26,6 +26,10 @@ const Command commands[] = {
 	 "If VALUE is omitted, it is read from standard input.  Arguments after -- are not options."},
 	{"del", "KEY [RANGE_END]", "Delete a key or a range of keys", run_del, delete_flags,
 	 "Prints how many keys were deleted."},
+	{"ls", "[PREFIX]", "List one level of keys", run_ls, ls_flags,
+	 "Prints the keys directly below PREFIX, and each sub-prefix with its number of keys, all "
+	 "from\n"
+	 "one revision.  With --match, PREFIX defaults to the text before the first wildcard."},
 	{"txn", "", "Run a transaction from standard input", run_txn, txn_flags,
 	 "The input has three blocks, each ended by an empty line:\n"
 	 "  compares    value(\"KEY\") = \"VALUE\", one per line; value, version, create, mod, lease; "
@@ -280,6 +284,17 @@ refuse_offline(const char *command)
 		ctl_fail(EXIT_ERROR, "migrate is not needed: rusd reads the data of its earlier versions, "
 							 "and rusdctl import copies the data of etcd 3.4 or newer");
 	ctl_fail(EXIT_ERROR, "rusd has no equivalent of etcdutl %s", command);
+}
+
+static int
+run_complete(int argc, char **argv)
+{
+	const Command *command = complete_syntax(argc, argv);
+	RunCommand *run = command != NULL && strcmp(argv[0], "help") != 0 ? command->run : NULL;
+
+	if (run == run_get || run == run_del || run == run_ls || run == run_history || run == run_watch)
+		complete_keys(command, argc, argv);
+	return 0;
 }
 
 int

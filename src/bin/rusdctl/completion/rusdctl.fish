@@ -1,6 +1,9 @@
 # rusdctl for fish: rusdctl completion fish >~/.config/fish/completions/rusdctl.fish
 function __rusdctl_complete
     set -l words (commandline -opc)
-    command $words[1] __complete $words[2..-1] (commandline -ct) 2>/dev/null
+    set -l word (commandline -ct | string unescape)
+    set -lx COMPLETION_QUOTES_KEYS 1
+    # fish would not quote a leading tilde.
+    command $words[1] __complete $words[2..-1] "$word" 2>/dev/null | string match -v '~*'
 end
 complete -c rusdctl -f -a '(__rusdctl_complete)'

@@ -409,6 +409,7 @@ extern pid_t data_find_server(const char *directory);
 extern const char *data_owning_db(const char *path);
 /* Writes a snapshot of a stopped rusd member to a file.  Ends the program on failure. */
 extern void data_export(const char *directory, int file);
+extern void data_export_to(const char *directory, void (*take)(Bytes data));
 
 /* Opens the file, and checks its digest if it has one.  Ends the program if anything is wrong. */
 extern void dbfile_open(BoltFile *file, const char *path);

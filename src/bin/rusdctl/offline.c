@@ -20,6 +20,7 @@
 #include "base/port/filelock.h"
 #include "base/port/forbidden.h"
 #include "base/port/fs.h"
+#include "base/port/scratch.h"
 #include "base/utils/config.h"
 #include "base/utils/crash.h"
 #include "base/utils/log.h"
@@ -32,6 +33,7 @@
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "replication/membership/olddata.h"
+#include "snapshotstream.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/recovery.h"
 #include "storage/wal/scanner.h"
@@ -248,10 +250,9 @@ data_owning_db(const char *path)
 }
 
 /* A child process exports, because it gives up root, which the caller needs for its own files. */
-void
-data_export(const char *directory, int file)
+static pid_t
+export_start(const char *directory, int file, int reading_end)
 {
-	int status = 0;
 	pid_t child;
 
 	if (data_is_etcd(directory))
@@ -265,15 +266,56 @@ data_export(const char *directory, int file)
 		ctl_fail(EXIT_ERROR, "could not start the export: %s", strerror(errno));
 	if (child == 0)
 	{
+		/* A parent that has failed has said why, so the export then ends silently. */
+		if (reading_end >= 0)
+		{
+			close(reading_end);
+			(void) signal(SIGPIPE, SIG_DFL);
+		}
 		offline_begin_member("export", "warn", directory, NULL);
 		_exit(restore_export_member(fdopen(file, "w")) ? 0 : EXIT_ERROR);
 	}
+	return child;
+}
+
+static void
+export_wait(pid_t child)
+{
+	int status = 0;
+
 	while (waitpid(child, &status, 0) < 0 && errno == EINTR)
 		;
 	if (WIFSIGNALED(status))
 		ctl_fail(EXIT_ERROR, "the export was terminated: %s", strsignal(WTERMSIG(status)));
 	if (WEXITSTATUS(status) != 0)
 		leave(EXIT_ERROR);
+}
+
+void
+data_export(const char *directory, int file)
+{
+	export_wait(export_start(directory, file, -1));
+}
+
+void
+data_export_to(const char *directory, void (*take)(Bytes data))
+{
+	uint8_t buffer[64 * 1024];
+	ssize_t length;
+	pid_t child;
+	int ends[2];
+
+	if (pipe(ends) != 0)
+		ctl_fail(EXIT_ERROR, "could not start the export: %s", strerror(errno));
+	child = export_start(directory, ends[1], ends[0]);
+	close(ends[1]);
+	while ((length = read(ends[0], buffer, sizeof(buffer))) != 0)
+		if (length > 0)
+			take((Bytes){buffer, (size_t) length});
+		else if (errno != EINTR)
+			ctl_fail(EXIT_IO, "could not read the export: %s", strerror(errno));
+	close(ends[0]);
+	export_wait(child);
 }
 
 /* ==== hashkv ==== */
@@ -307,7 +349,7 @@ run_hashkv(int argc, char **argv)
 	{
 		BoltFile opened;
 
-		source.path = argv[0];
+		source.path = snapshot_unpack(argv[0], scratch_directory());
 		dbfile_open(&opened, source.path);
 		bolt_close(&opened);
 	}
@@ -617,10 +659,10 @@ dbfile_open(BoltFile *file, const char *path)
 		/* Say it as etcdutl does, because scripts look for it. */
 		if (memcmp(found, file->digest, sizeof(found)) != 0)
 			ctl_fail(EXIT_ERROR, "expected sha256 [%s], got [%s]: %s is corrupt or was modified",
-					 snapshot_text_of(file->digest), snapshot_text_of(found), path);
+					 snapshot_text_of(file->digest), snapshot_text_of(found), snapshot_name(path));
 	}
 	if (status != RUSD_OK || bolt_examine(file) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: %s", path, file->message);
+		ctl_fail(EXIT_ERROR, "%s: %s", snapshot_name(path), file->message);
 }
 
 /* ==== undo-takeover ==== */

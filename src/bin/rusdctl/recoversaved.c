@@ -22,6 +22,7 @@
 #include "base/utils/instant.h"
 #include "recover.h"
 #include "remotearchive.h"
+#include "snapshotstream.h"
 
 #define SAVED_MAGIC "rusd-source-1"
 #define NAME_PREFIX "rusd-recover-"
@@ -103,6 +104,25 @@ hash_path(Digest *digest, const char *path)
 									 (intmax_t) about.st_mtim.tv_sec, about.st_mtim.tv_nsec));
 }
 
+/* Only its content distinguishes a pipe from the one of an earlier run. */
+static void
+hash_snapshot(Digest *digest, const char *path)
+{
+	BoltFile file;
+
+	if (path == NULL || !snapshot_is_pipe(path))
+	{
+		hash_path(digest, path);
+		return;
+	}
+	dbfile_open(&file, snapshot_unpack(path, scratch_directory()));
+	if (file.digest != NULL)
+		hash_bytes(digest, file.digest, BOLT_DIGEST_BYTES);
+	else
+		hash_bytes(digest, file.bytes.data, file.bytes.length);
+	bolt_close(&file);
+}
+
 /* The time counts as typed, because a relative one has moved by the time of the rerun. */
 static const char *
 name_prefix(const Origin *origin, const Plan *plan)
@@ -115,7 +135,7 @@ name_prefix(const Origin *origin, const Plan *plan)
 		ctl_fail(EXIT_ERROR, "out of memory");
 	hash_text(digest, ctl_printf("%d %" PRId64, plan->is_undelete, origin->revision));
 	hash_text(digest, origin->time);
-	hash_path(digest, origin->snapshot);
+	hash_snapshot(digest, origin->snapshot);
 	hash_path(digest, origin->archive);
 	hash_text(digest, remote_archive);
 	if (archive_token != NULL)

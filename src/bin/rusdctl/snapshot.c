@@ -7,7 +7,6 @@
 #include "rusd_fe.h"
 
 #include <fcntl.h>
-#include <libgen.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -27,6 +26,7 @@
 #include "rehearse.h"
 #include "remotearchive.h"
 #include "snapshot.h"
+#include "snapshotstream.h"
 #include "timeoption.h"
 
 const char *
@@ -36,11 +36,8 @@ resolve_snapshot(const char *path, const char *scratch)
 	int file;
 
 	if (member == NULL)
-		return path;
-	while ((file = scratch_file(scratch)) < 0 && errno == ENOENT && strcmp(scratch, ".") != 0)
-		scratch = dirname(ctl_printf("%s", scratch));
-	if (file < 0)
-		ctl_fail(EXIT_IO, "could not create a temporary file in %s: %s", scratch, strerror(errno));
+		return snapshot_unpack(path, scratch);
+	file = snapshot_scratch(&scratch);
 	data_export(member, file);
 	return ctl_printf("/proc/self/fd/%d", file);
 }
@@ -55,7 +52,7 @@ snapshot_check_digest(const char *path, bool may_lack_digest)
 		ctl_fail(EXIT_ERROR,
 				 "%s has no checksum: it is truncated, or a copy of a member's database, which "
 				 "needs --skip-hash-check",
-				 path);
+				 snapshot_name(path));
 	bolt_close(&file);
 }
 
@@ -215,6 +212,8 @@ snapshot_run_status(int argc, char **argv)
 RestoreSource
 archive_source(const char *backup, const char *local, RestoreTarget target, bool lists_changes)
 {
+	if (backup != NULL)
+		backup = snapshot_unpack(backup, scratch_directory());
 	/* A script may pass an empty --archive together with a file. */
 	if (backup != NULL && remote_archive == NULL && (local == NULL || *local == '\0') &&
 		target.revision == 0 && target.wall_ms == 0)
@@ -501,13 +500,13 @@ checked_snapshot(const char *path)
 	if (!skip_hash_check)
 		dbfile_open(&file, path);
 	else if (bolt_open(&file, path) != RUSD_OK)
-		ctl_fail(EXIT_ERROR, "%s: %s", path, file.message);
+		ctl_fail(EXIT_ERROR, "%s: %s", snapshot_name(path), file.message);
 	/* A file without a digest may have been cut off. */
 	if (file.digest == NULL && !skip_hash_check)
 		ctl_fail(EXIT_ERROR,
 				 "%s: snapshot missing hash but --skip-hash-check=false: it is truncated, or a "
 				 "copy of a member's database",
-				 path);
+				 snapshot_name(path));
 	bolt_close(&file);
 	return path;
 }
@@ -532,6 +531,7 @@ run_restore(int argc, char **argv)
 	}
 	archive_token_hint = option_count(restore_flags, "initial-cluster-token") > 0 ? token : NULL;
 	source = archive_source(argc > 0 ? checked_snapshot(argv[0]) : NULL, archive, target, false);
+	source.name = source.path != NULL ? snapshot_name(source.path) : NULL;
 	if (source.archive != NULL)
 		source.archive->skips_digest = skip_hash_check;
 	return make_directory(&source);
@@ -590,9 +590,10 @@ run_import(int argc, char **argv)
 }
 
 const Command snapshot_group[] = {
-	{"save", "FILE", "Save a snapshot of one endpoint to a file", run_snapshot_save,
+	{"save", "FILE | --stdout", "Save a snapshot of one endpoint to a file", run_snapshot_save,
 	 snapshot_save_flags,
-	 .details = "The file appears only once it is complete.  It always uses etcd's format."},
+	 .details = "The file appears only once it is complete.  It always uses etcd's format.\n"
+				"With --stdout, check the exit status: a failed save leaves a truncated stream."},
 	{"list", "", "Show what an archive can restore", run_snapshot_list, snapshot_list_flags,
 	 "Prints each history with its state, backups and size, and its revisions and times.\n"
 	 "Changes nothing, and downloads no backup.  Exits with 1 if a file is unreadable, and\n"
@@ -604,11 +605,13 @@ const Command snapshot_group[] = {
 	 "Stop any other cluster on this archive first.  No file is removed.",
 	 .offline = true},
 	{"status", "FILE", "Verify and summarize a snapshot file", snapshot_run_status,
-	 .details = "Reads and checks the whole file.", .offline = true},
+	 .details = "Reads and checks the whole file.  FILE may be compressed or a pipe.",
+	 .offline = true},
 	{"restore", "[FILE]", "Create a data directory from a snapshot file", run_restore,
 	 restore_flags,
 	 "Creates a new cluster with the snapshot's revisions, history, leases, users and alarms.\n"
-	 "FILE may be DIR/member/snap/db of a stopped rusd member.\n"
+	 "FILE may be compressed with zstd or gzip, a pipe such as /dev/stdin, or\n"
+	 "DIR/member/snap/db of a stopped rusd member.\n"
 	 "With --archive, FILE defaults to the newest backup before the recovery target.\n"
 	 "For several members, restore the same file on each, with the same --initial-cluster.",
 	 .offline = true},

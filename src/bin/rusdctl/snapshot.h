@@ -18,7 +18,8 @@ extern RestoreSource archive_source(const char *backup, const char *local, Resto
 									bool lists_changes);
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
- * temporary export, in `scratch` or its nearest existing parent.
+ * temporary export, and for a pipe or compressed file a
+ * temporary copy, in `scratch` or its nearest existing parent.
  */
 extern const char *resolve_snapshot(const char *path, const char *scratch);
 /* Ends the program if the file's checksum is wrong or missing. */

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <libgen.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "base/utils/progress.h"
 #include "ctl.h"
 #include "etcdformat/bolt/schema.h"
+#include "snapshotstream.h"
 
 /* The file that is being saved.  It gets its final name only when it is complete and synced. */
 typedef struct Save
@@ -27,6 +29,8 @@ typedef struct Save
 } Save;
 
 static Save save;
+static const char *from_data_dir;
+static bool to_stdout, compresses;
 
 void
 snapshot_discard(void)
@@ -58,7 +62,8 @@ snapshot_begin(const char *path)
 	if (stat(path, &there) == 0 &&
 		(!S_ISREG(there.st_mode) || (readlink(path, link, sizeof(link)) == (ssize_t) sizeof(link) &&
 									 memcmp(link, descriptors, sizeof(link)) == 0)))
-		ctl_fail(EXIT_IO, "%s: not a regular file; save to a file first", path);
+		ctl_fail(EXIT_IO, "%s: not a regular file; save to a file, or use snapshot save --stdout",
+				 path);
 	save.fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	is_new = save.fd >= 0;
 	if (!is_new && errno == EEXIST)
@@ -94,16 +99,19 @@ snapshot_begin(const char *path)
  * So a file with a higher revision is renamed instead.
  */
 static void
-keep_later_snapshot(const char *path, uint64_t revision)
+keep_later_snapshot(const char *path, const char *folder, uint64_t revision)
 {
-	uint64_t later;
+	const char *earlier = snapshot_try_unpack(path, folder);
+	uint64_t later = 0;
 	const char *kept;
 	BoltFile file;
 
-	if (bolt_open(&file, path) != RUSD_OK)
-		return;
-	later = schema_newest_revision(&file);
-	bolt_close(&file);
+	if (earlier != NULL && bolt_open(&file, earlier) == RUSD_OK)
+	{
+		later = schema_newest_revision(&file);
+		bolt_close(&file);
+	}
+	snapshot_drop_copy();
 	if (later <= revision)
 		return;
 	kept = ctl_printf("%s.revision-%" PRIu64, path, later);
@@ -128,15 +136,16 @@ snapshot_finish(const char *path, bool may_replace)
 	if (fsync(save.fd) != 0)
 		fail_writing(save.part);
 	/* A stream that was cut off may end without an error.  Only the digest proves that all is there. */
-	dbfile_open(&file, save.part);
+	dbfile_open(&file, compresses ? snapshot_unpack(save.part, folder) : save.part);
 	if (file.digest == NULL)
 		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
 	revision = schema_newest_revision(&file);
 	save.database_bytes = file.meta.end * file.meta.page_size;
 	bolt_close(&file);
+	snapshot_drop_copy();
 	if (!may_replace && access(path, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
-	keep_later_snapshot(path, revision);
+	keep_later_snapshot(path, folder, revision);
 	if (rename(save.part, path) != 0)
 		fail_writing(path);
 	save.part = NULL;
@@ -149,7 +158,14 @@ snapshot_finish(const char *path, bool may_replace)
 }
 
 static void
-take_answers(Rpc *stream, Progress *progress)
+write_part(Bytes data)
+{
+	if (!write_whole(save.fd, data))
+		fail_writing(save.part);
+}
+
+static void
+take_answers(Rpc *stream, void (*take)(Bytes data), Progress *progress)
 {
 	ProtobufCMessage *message;
 
@@ -158,14 +174,7 @@ take_answers(Rpc *stream, Progress *progress)
 		const Etcdserverpb__SnapshotResponse *answer =
 			(const Etcdserverpb__SnapshotResponse *) message;
 
-		for (size_t done = 0; done < answer->blob.len;)
-		{
-			ssize_t n = write(save.fd, answer->blob.data + done, answer->blob.len - done);
-
-			if (n < 0 && errno != EINTR)
-				fail_writing(save.part);
-			done += (size_t) Max(n, 0);
-		}
+		take((Bytes){answer->blob.data, answer->blob.len});
 		save.size += answer->blob.len;
 		if (progress->all == 0)
 			progress->all = save.size + answer->remaining_bytes;
@@ -178,10 +187,11 @@ take_answers(Rpc *stream, Progress *progress)
 
 /* Returns 0, or an exit status with the reason in *why. */
 static int
-snapshot_receive(Client *client, int64_t deadline, const char **why)
+snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, const char **why)
 {
 	Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
-	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
+	/* Without a file to remove, a signal may end the program, even while it waits for a reader. */
+	struct pollfd interrupt = {.fd = to_stdout ? -1 : interrupt_fd(), .events = POLLIN};
 	Progress progress = progress_begin_plain("saving", 0);
 	Rpc *stream = rpc_open(client, &snapshot_method);
 	bool is_late = false;
@@ -192,8 +202,8 @@ snapshot_receive(Client *client, int64_t deadline, const char **why)
 		ctl_fail(EXIT_ERROR, "out of memory");
 	rpc_send(stream, &request.base);
 	rpc_finish(stream);
-	for (take_answers(stream, &progress); !is_late && !rpc_ended(stream, &code, &text);
-		 take_answers(stream, &progress))
+	for (take_answers(stream, take, &progress); !is_late && !rpc_ended(stream, &code, &text);
+		 take_answers(stream, take, &progress))
 	{
 		client_wait(client, &interrupt, 1, deadline);
 		if (interrupt.revents != 0)
@@ -218,7 +228,7 @@ snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **
 	(void) interrupt_fd();
 	save = (Save){.part = NULL};
 	(void) snapshot_begin(path);
-	status = snapshot_receive(client, deadline, why);
+	status = snapshot_receive(client, write_part, deadline, why);
 	if (status == 0)
 	{
 		snapshot_finish(path, true);
@@ -230,11 +240,12 @@ snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **
 	return status;
 }
 
-static const char *from_data_dir;
-
-Flag snapshot_save_flags[] = {{"data-dir", FLAG_TEXT, &from_data_dir,
-							   "data directory of a stopped rusd member, instead of an endpoint"},
-							  {0}};
+Flag snapshot_save_flags[] = {
+	{"data-dir", FLAG_TEXT, &from_data_dir,
+	 "data directory of a stopped rusd member, instead of an endpoint"},
+	{"compress", FLAG_BOOL, &compresses, "compress with zstd"},
+	{"stdout", FLAG_BOOL, &to_stdout, "write to standard output instead of FILE"},
+	{0}};
 
 /* The snapshot's values are not compressed, so it can exceed the quota.  Standard output is etcdctl's. */
 static int
@@ -252,31 +263,90 @@ report_saved(const char *path)
 	return 0;
 }
 
+static void
+end_stalled_save(int signal_number)
+{
+	static const char text[] = "Error: context deadline exceeded\n";
+
+	(void) signal_number;
+	(void) !write(STDERR_FILENO, text, sizeof(text) - 1);
+	_exit(EXIT_INTERRUPTED);
+}
+
+static void
+check_stdout(int argc)
+{
+	if (argc != 0)
+		ctl_fail(EXIT_BAD_ARGS, "--stdout cannot be used with a file name");
+	if (isatty(STDOUT_FILENO))
+		ctl_fail(EXIT_BAD_ARGS, "standard output is a terminal: redirect it to a file or a pipe");
+	/* If it is closed, the connection would get its number. */
+	if (fcntl(STDOUT_FILENO, F_GETFL) < 0)
+		fail_writing("standard output");
+	/* The deadline is not checked during a write, which a stalled reader blocks. */
+	if (is_given("command-timeout") && from_data_dir == NULL)
+	{
+		(void) signal(SIGALRM, end_stalled_save);
+		alarm((unsigned) Min(Max(ctl.command_timeout, 0) / NS_PER_S + 1, INT_MAX));
+	}
+}
+
+static Client *
+connect_to_only_endpoint(void)
+{
+	const char *why;
+	Client *client;
+
+	if (ctl.endpoint_count != 1)
+		ctl_fail(EXIT_INTERRUPTED,
+				 "snapshot must be requested to one selected node, not multiple [%s]",
+				 joined(ctl.endpoints, ctl.endpoint_count, " "));
+	if ((client = ctl_await(ctl.endpoints[0], &why)) == NULL)
+		ctl_fail(EXIT_BAD_CONNECTION, "%s", why);
+	/* Otherwise a signal could end the program and leave an unfinished file. */
+	if (!to_stdout)
+		(void) interrupt_fd();
+	return client;
+}
+
 int
 run_snapshot_save(int argc, char **argv)
 {
 	/* There is no limit unless the option is given. */
 	int64_t deadline = is_given("command-timeout") ? client_now() + ctl.command_timeout : INT64_MAX;
-	const char *why;
+	bool is_stream = to_stdout || compresses;
+	const char *why = NULL;
 	Client *client;
-	int status;
+	int file, status = 0;
 
-	if (argc != 1)
+	if (to_stdout)
+		check_stdout(argc);
+	else if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
-	if (from_data_dir != NULL)
-	{
-		data_export(from_data_dir, snapshot_begin(argv[0]));
-		snapshot_finish(argv[0], true);
-		return report_saved(argv[0]);
-	}
-	if (ctl.endpoint_count != 1)
-		ctl_fail(EXIT_INTERRUPTED,
-				 "snapshot must be requested to one selected node, not multiple [%s]",
-				 joined(ctl.endpoints, ctl.endpoint_count, " "));
-	client = ctl_await(ctl.endpoints[0], &why);
-	status = client != NULL ? snapshot_fetch(client, argv[0], deadline, &why) : EXIT_BAD_CONNECTION;
+	client = from_data_dir == NULL ? connect_to_only_endpoint() : NULL;
+	file = to_stdout ? STDOUT_FILENO : snapshot_begin(argv[0]);
+	if (is_stream)
+		snapshot_stream_begin(file, to_stdout ? "standard output" : save.part, compresses);
+	if (client != NULL)
+		status = snapshot_receive(client, is_stream ? snapshot_stream_write : write_part, deadline,
+								  &why);
+	else if (is_stream)
+		data_export_to(from_data_dir, snapshot_stream_write);
+	else
+		data_export(from_data_dir, file);
 	client_close(client);
 	if (status != 0)
 		ctl_fail(status, "%s", why);
-	return report_saved(argv[0]);
+	if (is_stream)
+		snapshot_stream_end();
+	if (!to_stdout)
+	{
+		snapshot_finish(argv[0], true);
+		return report_saved(argv[0]);
+	}
+	alarm(0);
+	/* EINVAL: it is a pipe. */
+	if (fsync(file) != 0 && errno != EINVAL && errno != EROFS)
+		fail_writing("standard output");
+	return 0;
 }

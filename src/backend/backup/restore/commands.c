@@ -381,7 +381,7 @@ restore_directory(const RestoreSource *source, uint64_t bump)
 	if (!open_source(source, &plan))
 		return false;
 	if (source->path != NULL)
-		return restore(source->path, &plan);
+		return restore(source->name != NULL ? source->name : source->path, &plan);
 	(void) snprintf(path, sizeof(path), "%s/%s", plan.archive->location, plan.archive->backup.name);
 	return restore(path, &plan);
 }

@@ -16,6 +16,7 @@ typedef struct RestoreSource
 {
 	/* A database in etcd's format, whose digest the caller has checked.  NULL: the archive's backup. */
 	const char *path;
+	const char *name;     /* for the log of a restore; NULL: the path */
 	const char *etcd_wal; /* the WAL directory of a stopped etcd member; NULL or "": none */
 	Archive *archive;     /* ready for archive_open(), or NULL */
 	const RestoreCheck *check;

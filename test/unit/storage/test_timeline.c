@@ -604,6 +604,28 @@ bursts_are_per_client(void **state)
 }
 
 static void
+burst_amid_routine_keeps_its_start(void **state)
+{
+	Member *m = *state;
+	LargeDelete record;
+	uint64_t began_ms;
+
+	/* The script begins just before the routine deletes of its host are a minute old. */
+	fill(m, 300);
+	delete_singly(m, 0, 60, "10.0.0.1", 1000);
+	pass(m, 800);
+	began_ms = m->wall_ms;
+	delete_singly(m, 60, 260, "10.0.0.1", 10);
+	pass(m, 3000);
+	apply(m);
+	assert_int_equal(records(m, &record), 2);
+	assert_int_equal(record.keys.count, 260 - LARGE_DELETE_KEYS);
+	assert_true(timeline_read_delete(m->shm->timeline, 0, &record));
+	assert_int_equal(record.keys.count, LARGE_DELETE_KEYS);
+	assert_true(record.time_ms != 0 && record.time_ms <= began_ms);
+}
+
+static void
 flood_hides_no_huge_delete(void **state)
 {
 	Member *m = *state;
@@ -660,6 +682,7 @@ main(void)
 		TEST(file_survives_crashes),
 		TEST(departed_client_is_named),
 		TEST(bursts_are_per_client),
+		TEST(burst_amid_routine_keeps_its_start),
 		TEST(flood_hides_no_huge_delete),
 		TEST(full_table_keeps_the_largest),
 		TEST(standby_knows_only_its_own_times),

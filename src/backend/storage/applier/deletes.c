@@ -19,11 +19,24 @@
 /* A burst ends with a pause, and a long one gets a record every minute. */
 #define BURST_PAUSE_NS (2 * DELETES_NS_PER_SECOND)
 #define BURST_MAX_NS (60 * DELETES_NS_PER_SECOND)
+/* Deletes that are further apart never add up to a record. */
+#define BURST_GAP_NS (BURST_MAX_NS / LARGE_DELETE_KEYS)
 /* The rate limit is no looser than that of the server log, which would drop any line. */
 #define RECORD_INTERVAL_NS (10 * DELETES_NS_PER_SECOND)
 #define RECORD_BURST_NS (30 * RECORD_INTERVAL_NS)
 
 /* ---- records ---- */
+
+/* Returns a time that is not after the entry's revision in the timeline, or 0 if it is unknown. */
+static uint64_t
+deleted_at_ms(const Applier *applier, const WalRecord *entry, uint64_t began_ns)
+{
+	uint64_t earliest_ns = times_earliest_ns(applier, entry->header.index, entry->end);
+
+	return earliest_ns != 0 && began_ns <= earliest_ns + UINT64_C(2000000) * SPAN_MS
+			   ? times_wall_ms(applier, Min(earliest_ns, began_ns))
+			   : 0;
+}
 
 static void
 log_delete(const LargeDelete *record)
@@ -242,8 +255,18 @@ finish_burst(Applier *applier, Burst *burst, uint64_t now_ns)
 	burst->latest_ns = 0;
 }
 
+/* A burst that is too small for a record is forgotten, so it must not end within a larger one. */
+static bool
+is_due(const Burst *burst, uint64_t now_ns)
+{
+	return now_ns - burst->began_ns >= BURST_MAX_NS &&
+		   (burst->record.keys.count >= LARGE_DELETE_KEYS || burst->is_continued ||
+			now_ns - burst->latest_ns >= BURST_GAP_NS);
+}
+
 static void
-add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys, uint64_t now_ns)
+add_to_burst(Applier *applier, const WalRecord *record, const EntryHeader *entry, uint64_t began_ns,
+			 uint64_t now_ns)
 {
 	DeleteLog *log = &applier->deletes;
 	int64_t revision = store_root(applier->store)->revision;
@@ -255,7 +278,7 @@ add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys
 		return;
 	burst = find_burst(log, &client, entry_user(entry), &is_own);
 	is_own = is_own && now_ns - burst->latest_ns < BURST_PAUSE_NS;
-	if (burst->latest_ns != 0 && (!is_own || now_ns - burst->began_ns >= BURST_MAX_NS))
+	if (burst->latest_ns != 0 && (!is_own || is_due(burst, now_ns)))
 	{
 		is_continued = is_own && burst->record.keys.count >= LARGE_DELETE_KEYS;
 		finish_burst(applier, burst, now_ns);
@@ -266,7 +289,7 @@ add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys
 						 .is_continued = is_continued,
 						 .user_number = entry_user(entry),
 						 .record = {.kind = DELETE_BURST,
-									.time_ms = times_wall_ms(applier, now_ns),
+									.time_ms = deleted_at_ms(applier, record, began_ns),
 									.revision = revision,
 									.member_id = entry->id.member_id}};
 		set_client(&burst->record, &client);
@@ -274,7 +297,7 @@ add_to_burst(Applier *applier, const EntryHeader *entry, const DeletedKeys *keys
 	}
 	burst->latest_ns = Max(now_ns, 1);
 	burst->record.last_revision = revision;
-	deleted_keys_merge(&burst->record.keys, keys);
+	deleted_keys_merge(&burst->record.keys, store_deleted(applier->store));
 }
 
 /* ---- entries ---- */
@@ -283,17 +306,15 @@ static void
 record_large(Applier *applier, const WalRecord *entry, const EntryHeader *header, uint64_t began_ns,
 			 uint64_t now_ns)
 {
-	uint64_t earliest_ns = times_earliest_ns(applier, entry->header.index, entry->end);
 	LargeDelete record = {.kind =
 							  entry->header.kind == ENTRY_TXN ? DELETE_TRANSACTION : DELETE_RANGE,
+						  .time_ms = deleted_at_ms(applier, entry, began_ns),
 						  .revision = store_root(applier->store)->revision,
 						  .member_id = header->id.member_id,
 						  .keys = *store_deleted(applier->store)};
 	ClientDetails client;
 
 	record.last_revision = record.revision;
-	if (earliest_ns != 0 && began_ns <= earliest_ns + UINT64_C(2000000) * SPAN_MS)
-		record.time_ms = times_wall_ms(applier, earliest_ns);
 	if (entry->header.kind == ENTRY_LEASE_REVOKE)
 	{
 		EntryLeaseRevoke revoke;
@@ -317,7 +338,7 @@ deletes_note_entry(Applier *applier, const WalRecord *entry, const EntryHeader *
 	if (keys->count >= LARGE_DELETE_KEYS)
 		record_large(applier, entry, header, began_ns, now_ns);
 	else if (keys->count > 0)
-		add_to_burst(applier, header, keys, now_ns);
+		add_to_burst(applier, entry, header, began_ns, now_ns);
 }
 
 void

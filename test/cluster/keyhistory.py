@@ -231,13 +231,14 @@ def test_bursts_and_escapes(store):
     def lines(*words):
         return [" ".join(line.split()[1:]) for line in store.run("history", *words).stdout.splitlines()]
     assert lines("jobs/", "--prefix", "--after-revision=2", "--snapshot", snapshot) == [
-        '3 PUT "jobs/\\n\\x1b\\xff"', '4 DELETE "jobs/\\n\\x1b\\xff"', '5 PUT "jobs/kept"', '6 DELETE 49 keys with the prefix "jobs/", until revision 11']
-    assert "recover --to-revision 5." in store.run("history", "--all").stderr
+        '3 PUT "jobs/\\n\\x1b\\xff"', '4 DELETE "jobs/\\n\\x1b\\xff"', '5 PUT "jobs/kept"', '6 DELETE 44 keys with the prefix "jobs/"',
+        *('%d DELETE "jobs/%d"' % (7 + i, 50 + i) for i in range(5))]
+    assert "--to-revision=5\n" in store.run("history", "--all").stderr
     assert len(lines("--all", "--expand")) == 152 and "secret" not in store.run("history", "--all", "-w", "json").stdout
     assert lines("--match=jobs/5?", "--deletes-only") == ['%d DELETE "jobs/%d"' % (7 + i, 50 + i) for i in range(5)]
     assert lines("jobs/\n\x1b\udcff", "--values") == ['3 PUT "jobs/\\n\\x1b\\xff" "\\x1b[2J"', '4 DELETE "jobs/\\n\\x1b\\xff" was "\\x1b[2J"']
     result = history(store, "--all", "--snapshot", snapshot)
-    assert len(result["changes"]) == 152 and [(burst["keys"], burst["first_revision"]) for burst in result["bursts"]] == [(49, 6)]
+    assert len(result["changes"]) == 152 and [(burst["keys"], burst["first_revision"]) for burst in result["bursts"]] == [(44, 6)]
     assert "add --prefix" in store.run("history", "jobs/").stderr
 
     compact(store.client, 11)
@@ -314,7 +315,7 @@ def test_other_member_knows_the_time(ctl, cluster):
     # After a short absence, the member's own bounds would be narrow enough.
     wait_until(lambda: time.time() > seconds(change["time"]) + 4, "the change is old", every=0.2)
     cluster.start([absent])
-    assert history(store, "timed", via=absent.endpoint)["changes"][-1] == {**change, "time": None}
+    assert history(store, "timed", via=absent.endpoint)["changes"][-1] == change
     assert history(store, "timed", via="%s,%s" % (absent.endpoint, leader.endpoint))["changes"][-1] == change
 
 

@@ -37,7 +37,7 @@ class Store:
     """A server, as a client and rusdctl see it."""
 
     def __init__(self, ctl, node):
-        self.ctl, self.node, self.client = ctl, node, Client(node.endpoint).connect()
+        self.ctl, self.node, self.client = ctl, node, Client(node.endpoint, node.tls).connect()
 
     def revision(self):
         return self.client.range(b"x").header.revision

@@ -121,9 +121,9 @@ def test_period_of_deletes_has_moved(store):
     saved = fail_halfway(store, *words)
     earlier = time.time() - 2 * 3600
     os.utime(saved, (earlier, earlier))
+    store.compact()
     store.refuses("means another point by now", *words)
     os.utime(saved)
-    store.compact()
     store.compact()
     assert not store.recover(*words, "--apply")["complete"] and store.selected() == JOBS and not saved_sources()
 
@@ -210,7 +210,7 @@ def test_quota_check(store):
     pairs = {b"jobs/%02d" % i: noise(100000) for i in range(26)}
     words = store.lose(pairs)
     assert "do not compact yet" in store.run("recover", *words).stderr and not saved_sources()
-    store.refuses('"rusdctl compaction --physical %d"' % store.revision(), *words)
+    store.refuses("rusdctl compaction --physical %d " % store.revision(), *words)
     assert not store.run("alarm", "list").stdout
     store.run("compaction", "--physical", store.revision())
     store.recover(*words, "--apply")

@@ -29,6 +29,43 @@
     file: test/lib/content.py
     old: '"parts", "write", "p", "--prefix"'
     new: '"parts", "readwrite", "p", "--prefix"'
+  - suite: test/cluster/keyhistory.py
+    test: test_bursts_and_escapes
+    corrected: a burst included the single deletes around a large one
+    old: |-
+      '6 DELETE 49 keys with the prefix "jobs/", until revision 11']
+    new: |-
+      '6 DELETE 44 keys with the prefix "jobs/"', *('%d DELETE "jobs/%d"' % (7 + i, 50 + i) for i in range(5))]
+  - suite: test/cluster/keyhistory.py
+    test: test_bursts_and_escapes
+    corrected: the same burst in JSON
+    old: '== [(49, 6)]'
+    new: '== [(44, 6)]'
+  - suite: test/cluster/keyhistory.py
+    test: test_bursts_and_escapes
+    reworded: history prints a complete command
+    old: '"recover --to-revision 5."'
+    new: '"--to-revision=5"'
+  - suite: test/cluster/keyhistory.py
+    test: test_other_member_knows_the_time
+    corrected: a time was shown as unknown although another member knew it
+    old: '== {**change, "time": None}'
+    new: '== change'
+  - suite: test/cluster/keyrecovery_saved.py
+    test: test_quota_check
+    reworded: the advised compaction has the endpoints
+    old: |-
+      '"rusdctl compaction --physical %d"'
+    new: |-
+      "rusdctl compaction --physical %d "
+  - suite: test/cluster/keyrecovery_saved.py
+    test: test_period_of_deletes_has_moved
+    lifted: an old saved source blocks no run while the source still has its values
+    old: |
+      os.utime(saved, (earlier, earlier))
+    new: |
+      os.utime(saved, (earlier, earlier))
+          store.compact()
 
 ea38ccd:
   - suite: test/cluster/keyrecovery.py

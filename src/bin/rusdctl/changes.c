@@ -27,10 +27,14 @@ first_selection_with(const ChangeQuery *query, Bytes key)
 static bool
 is_within_limits(const ChangeQuery *query, const KeyChange *change)
 {
+	/* An unknown time may be far from its bound. */
+	uint64_t margin = change->wall_ms != 0 ? TIME_MARGIN_MS : 0;
+
 	return !(change->is_delete ? query->puts_only : query->deletes_only) &&
 		   (query->until_revision == 0 || change->revision <= query->until_revision) &&
-		   (change->bounds.latest_ms == 0 || change->bounds.latest_ms >= query->since_ms) &&
-		   (query->until_ms == 0 || change->bounds.earliest_ms <= query->until_ms);
+		   (change->bounds.latest_ms == 0 ||
+			change->bounds.latest_ms + margin >= query->since_ms) &&
+		   (query->until_ms == 0 || change->bounds.earliest_ms <= query->until_ms + margin);
 }
 
 static void
@@ -144,8 +148,8 @@ revision_text(int64_t revision, const char *relation, uint64_t wall_ms)
 					  instant_format(when, wall_ms / 1000 * 1000));
 }
 
-static const char *
-advice_for_older_changes(const ChangeReach *reach)
+const char *
+changes_retention_text(const ChangeReach *reach)
 {
 	if (reach->first_revision <= 2)
 		return "";
@@ -163,20 +167,25 @@ advice_for_older_changes(const ChangeReach *reach)
 }
 
 const char *
+changes_start_text(const ChangeReach *reach)
+{
+	/* Rounded up, so that it stays a bound. */
+	uint64_t latest_ms = reach->first_latest_ms != 0 ? reach->first_latest_ms + 1000 : 0;
+
+	return reach->first_ms != 0 ? revision_text(reach->first_revision, "", reach->first_ms)
+								: revision_text(reach->first_revision, "before ", latest_ms);
+}
+
+const char *
 changes_reach_text(const ChangeReach *reach)
 {
 	static const char *const sources[] = {[SOURCE_CLUSTER] = "cluster's history",
 										  [SOURCE_SNAPSHOT] = "snapshot",
 										  [SOURCE_ARCHIVE] = "archive"};
-	/* Rounded up, so that it stays a bound. */
-	uint64_t latest_ms = reach->first_latest_ms != 0 ? reach->first_latest_ms + 1000 : 0;
-	const char *first = reach->first_ms != 0
-							? revision_text(reach->first_revision, "", reach->first_ms)
-							: revision_text(reach->first_revision, "before ", latest_ms);
 
 	return ctl_printf(
-		"The %s %s %s, and was read up to %s.%s", sources[reach->source],
+		"The %s %s %s, and was read up to %s.", sources[reach->source],
 		reach->has_older_backup && reach->first_revision > 2 ? "was opened at" : "reaches back to",
-		reach->first_revision <= 2 ? "the cluster's first write" : first,
-		revision_text(reach->last_revision, "", reach->last_ms), advice_for_older_changes(reach));
+		reach->first_revision <= 2 ? "the cluster's first write" : changes_start_text(reach),
+		revision_text(reach->last_revision, "", reach->last_ms));
 }

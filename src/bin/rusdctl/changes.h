@@ -13,6 +13,12 @@
 #include "backup/restore/changes.h"
 #include "selection.h"
 
+/*
+ * Members learn of a commit at slightly different times, and each prints its own.  So a time limit
+ * includes this much more, or the time in one member's log could exclude its event on another.
+ */
+#define TIME_MARGIN_MS 1000
+
 typedef struct ChangeQuery
 {
 	/*
@@ -39,6 +45,7 @@ typedef struct ChangeQuery
 	bool deletes_only;
 	bool puts_only;
 	bool wants_previous;
+	bool shows_times; /* like a time limit, this makes an unknown time worth asking all members */
 	/* What it takes from ctl_alloc() is released after each call. */
 	void (*take)(void *arg, const KeyChange *change);
 	void *arg;
@@ -78,14 +85,26 @@ typedef struct ChangeReach
 extern ChangeReach changes_read(const ChangeQuery *query);
 /* The same for the live cluster, whatever the query names.  Returns false on failure. */
 extern bool changes_try(const ChangeQuery *query, ChangeReach *reach, const char **error);
-/* Says how far back the source reaches, and which flag would reach further. */
+/* These say how far back the source reaches, and what would reach further. */
 extern const char *changes_reach_text(const ChangeReach *reach);
+extern const char *changes_retention_text(const ChangeReach *reach);
+/* Returns the source's first revision, with its time if that is known. */
+extern const char *changes_start_text(const ChangeReach *reach);
+
+/* The store's revision at some time was within this closed interval. */
+typedef struct RevisionBounds
+{
+	int64_t min;
+	int64_t max;
+	bool is_known;      /* both are right to about a second */
+	uint64_t oldest_ms; /* where the members' records begin */
+} RevisionBounds;
 
 /*
- * Returns the live cluster's revision at that time.  Returns 0 and the reason if it is unknown, as with
- * etcd, or before the members' records begin.  The revision may be compacted, and is 1 if the store was
- * still empty.
+ * Returns the live cluster's revision at that time.  Sets the reason if it is unknown, as with etcd, or
+ * before the members' records begin.  The revision may be compacted, and is 1 if the store was still
+ * empty.
  */
-extern int64_t changes_revision_at(uint64_t wall_ms, const char **why);
+extern RevisionBounds changes_revision_at(uint64_t wall_ms, const char **why);
 
 #endif /* RUSDCTL_CHANGES_H */

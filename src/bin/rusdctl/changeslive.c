@@ -25,6 +25,8 @@
 /* See scan_ask_progress().  Two prove a round without events, unless etcd has over 512 lagging watches. */
 #define QUIET_ROUNDS 4
 #define SPANS_PER_CALL 512
+/* Members that are asked for times besides the endpoints. */
+#define OTHERS_MAX 16
 
 typedef struct TimeSpan
 {
@@ -37,6 +39,8 @@ typedef struct TimeSpan
 typedef struct Member
 {
 	Client *client;  /* NULL: not connected */
+	uint64_t id;     /* 0 until it has told times */
+	char url[320];   /* unless it is an endpoint */
 	bool is_useless; /* for times: it has none, or has failed */
 	/* All spans that the member has for these revisions. */
 	int64_t from_revision;
@@ -47,8 +51,10 @@ typedef struct Member
 
 typedef struct Live
 {
-	Member *members; /* one per endpoint */
-	size_t current;  /* serves the watch */
+	Member *members; /* one per endpoint, and then others from the member list */
+	size_t member_count;
+	bool has_listed;
+	size_t current; /* serves the watch */
 	uint64_t cluster_id;
 	int64_t revision; /* at the first read; 0 before that */
 	bool has_times;
@@ -72,7 +78,8 @@ printf_like(3, 4) static bool live_fail(Live *live, int status, const char *form
 static Live
 live_begin(void)
 {
-	return (Live){.members = ctl_alloc(ctl.endpoint_count * sizeof(Member))};
+	return (Live){.members = ctl_alloc((ctl.endpoint_count + OTHERS_MAX) * sizeof(Member)),
+				  .member_count = ctl.endpoint_count};
 }
 
 static void
@@ -85,7 +92,7 @@ member_disconnect(Member *member)
 static void
 live_end(Live *live)
 {
-	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	for (size_t i = 0; i < live->member_count; i++)
 		member_disconnect(&live->members[i]);
 }
 
@@ -182,7 +189,118 @@ live_connect(Live *live, const Selection *selection, int64_t deadline)
 					 ctl.endpoints[live->current]);
 }
 
+/* ==== members that are not endpoints [ctl-18] ==== */
+
+static bool
+has_scheme(const char *url, const char *scheme)
+{
+	return strncasecmp(url, scheme, strlen(scheme)) == 0;
+}
+
+/* Only a user who has chosen plain TCP for every endpoint accepts it for other members. */
+static bool
+is_safe_url(const char *url)
+{
+	bool is_plain = !ctl.access.connect.tls;
+
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+		is_plain &= !has_scheme(ctl.endpoints[i], "https:") &&
+					!has_scheme(ctl.endpoints[i], "unix:") &&
+					!has_scheme(ctl.endpoints[i], "unixs:");
+	return has_scheme(url, "https://") || (is_plain && has_scheme(url, "http://"));
+}
+
+/* An advertised URL such as localhost:2379 can lead to any server, so the login comes last. */
+static Client *
+open_other(const Live *live, const char *url, const char **error)
+{
+	static Access anonymous;
+	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+	const Etcdserverpb__AuthStatusResponse *reply;
+	Client *client;
+
+	*error = "it is advertised with less protection than --endpoints has";
+	if (!is_safe_url(url))
+		return NULL;
+	anonymous.connect = ctl.access.connect;
+	client = ctl_open_as(&anonymous, url, ctl.dial_timeout, &(bool){false}, error);
+	ctl.access.connect.context = anonymous.connect.context;
+	if (client == NULL)
+		return NULL;
+	*error = "it belongs to another cluster";
+	reply = ctl_try(client, &auth_status_method, &request.base, error);
+	if (reply != NULL && reply->header != NULL && reply->header->cluster_id == live->cluster_id)
+	{
+		client_set_owner(client, &ctl.access);
+		client_set_token(client, ctl.access.jwt_token);
+		if (!reply->enabled || ctl.access.user == NULL || ctl.access.jwt_token != NULL ||
+			ctl_log_in(client, &authenticate_method, &ctl.access, error) == RPC_OK)
+			return client;
+	}
+	client_close(client);
+	return NULL;
+}
+
+/* A command reads several times, but waits only once for a member that it cannot reach. */
+static void
+add_other(Live *live, const Etcdserverpb__Member *listed)
+{
+	static uint64_t failed_ids[OTHERS_MAX];
+	static size_t failed_count;
+	Member *member = &live->members[live->member_count];
+	const char *error = NULL;
+
+	for (size_t i = 0; i < live->member_count; i++)
+		if (live->members[i].id == listed->id)
+			return;
+	for (size_t i = 0; i < failed_count; i++)
+		if (failed_ids[i] == listed->id)
+			return;
+	for (size_t i = 0; i < listed->n_clienturls && member->client == NULL; i++)
+	{
+		(void) snprintf(member->url, sizeof(member->url), "%s", listed->clienturls[i]);
+		member->client = open_other(live, member->url, &error);
+	}
+	if (member->client != NULL)
+		live->member_count++;
+	else if (error != NULL && failed_count < OTHERS_MAX)
+	{
+		failed_ids[failed_count++] = listed->id;
+		ctl_complain("Warning: could not get times from member %s at %s: %s", hex_id(listed->id),
+					 printable(member->url), printable(error));
+	}
+}
+
+/* Call it when all members so far have been asked.  Returns whether there are more now. */
+static bool
+add_others(Live *live)
+{
+	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	const Etcdserverpb__MemberListResponse *list;
+	Client *client = live->members[live->current].client;
+	const char *error;
+
+	if (live->has_listed || !live->has_times || client == NULL)
+		return false;
+	live->has_listed = true;
+	list = ctl_try(client, &member_list_method, &request.base, &error);
+	if (list == NULL)
+		ctl_complain("Warning: could not list the members to ask them for times: %s", error);
+	for (size_t i = 0; list != NULL && i < list->n_members; i++)
+		if (live->member_count < ctl.endpoint_count + OTHERS_MAX && !list->members[i]->islearner &&
+			!is_witness(list->members[i]))
+			add_other(live, list->members[i]);
+	return live->member_count > ctl.endpoint_count;
+}
+
 /* ==== times ==== */
+
+/* The current endpoint is asked first, and the other members last. */
+static size_t
+member_to_ask(const Live *live, size_t turn)
+{
+	return turn < ctl.endpoint_count ? (live->current + turn) % ctl.endpoint_count : turn;
+}
 
 /* Times are optional, so a member that fails is just not asked again.  Then it returns NULL. */
 static const Rusdpb__RevisionTimesResponse *
@@ -207,7 +325,10 @@ ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
 		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
 	live->has_times |= !member->is_useless;
 	if (member->is_useless && code != RPC_UNIMPLEMENTED)
-		ctl_complain("Warning: could not get times from %s: %s", ctl.endpoints[index], error);
+		ctl_complain("Warning: could not get times from %s: %s",
+					 index < ctl.endpoint_count ? ctl.endpoints[index] : printable(member->url),
+					 error);
+	member->id = member->is_useless ? 0 : reply->header->member_id;
 	return member->is_useless ? NULL : reply;
 }
 
@@ -262,13 +383,13 @@ find_span(Live *live, size_t index, int64_t revision)
 
 /* A member knows only the times of what it has applied promptly, so the others are asked, too. */
 static KeyChange
-change_at_revision(Live *live, int64_t revision)
+change_at_revision(Live *live, int64_t revision, bool needs_time)
 {
 	KeyChange change = {.revision = revision};
 
-	for (size_t i = 0; i < ctl.endpoint_count; i++)
+	for (size_t i = 0; i < live->member_count || (needs_time && add_others(live)); i++)
 	{
-		const TimeSpan *span = find_span(live, (live->current + i) % ctl.endpoint_count, revision);
+		const TimeSpan *span = find_span(live, member_to_ask(live, i), revision);
 
 		if (span == NULL)
 			continue;
@@ -281,15 +402,6 @@ change_at_revision(Live *live, int64_t revision)
 	return change;
 }
 
-/* The store's revision at some time was within this closed interval. */
-typedef struct RevisionBounds
-{
-	int64_t min;
-	int64_t max;
-	bool is_known;      /* `min` is right to about a second */
-	uint64_t oldest_ms; /* where the members' records begin */
-} RevisionBounds;
-
 /* The current member must have applied `applied`.  One that has not could mistake its lag for idleness. */
 static RevisionBounds
 revision_bounds(Live *live, uint64_t wall_ms, int64_t applied)
@@ -298,10 +410,10 @@ revision_bounds(Live *live, uint64_t wall_ms, int64_t applied)
 	RevisionBounds bounds = {.min = 1, .max = INT64_MAX};
 
 	request.at_ms = Max(wall_ms, 1);
-	for (size_t i = 0; i < ctl.endpoint_count && !bounds.is_known; i++)
+	for (size_t i = 0; !bounds.is_known && (i < live->member_count || add_others(live)); i++)
 	{
 		const Rusdpb__RevisionTimesResponse *reply =
-			ask_times(live, (live->current + i) % ctl.endpoint_count, &request);
+			ask_times(live, member_to_ask(live, i), &request);
 
 		if (reply == NULL || reply->header->revision < applied)
 			continue;
@@ -325,12 +437,12 @@ explain_unknown_revision(const Live *live, uint64_t wall_ms, RevisionBounds boun
 	if (wall_ms < bounds.oldest_ms)
 		return ctl_printf("the cluster's record of times begins at %s",
 						  instant_format(oldest, bounds.oldest_ms));
-	return ctl_printf("no member in --endpoints has recorded that time, at which the revision was "
-					  "between %" PRId64 " and %" PRId64 "; another member may have",
+	return ctl_printf("no member that could be asked has recorded that time, at which the revision "
+					  "was between %" PRId64 " and %" PRId64,
 					  bounds.min, bounds.max);
 }
 
-int64_t
+RevisionBounds
 changes_revision_at(uint64_t wall_ms, const char **why)
 {
 	Etcdserverpb__MemberListRequest barrier = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -354,7 +466,7 @@ changes_revision_at(uint64_t wall_ms, const char **why)
 		bounds = revision_bounds(&live, wall_ms, 0);
 	live_end(&live);
 	*why = bounds.is_known ? NULL : explain_unknown_revision(&live, wall_ms, bounds);
-	return bounds.is_known ? bounds.min : 0;
+	return bounds;
 }
 
 /* ==== the watch ==== */
@@ -439,7 +551,9 @@ scan_take_event(Scan *scan, const Mvccpb__Event *event)
 		scan->to_skip--;
 		return;
 	}
-	change = change_at_revision(scan->live, revision);
+	change = change_at_revision(scan->live, revision,
+								scan->query->shows_times || scan->query->since_ms != 0 ||
+									scan->query->until_ms != 0);
 	change.is_delete = event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
 	change.kv = record_of(event->kv);
 	if (event->prev_kv != NULL)
@@ -641,6 +755,7 @@ static bool
 live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach *reach)
 {
 	int64_t after = Max(query->after_revision, 1);
+	int64_t owed_after = after; /* without the margin */
 	bool answers_early;
 	KeyChange first;
 	void *reply;
@@ -651,13 +766,19 @@ live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach 
 	reach->cluster_id = live->cluster_id;
 	reach->last_revision = live->revision;
 	if (query->since_ms != 0)
-		after = Max(after, revision_bounds(live, query->since_ms - 1, live->revision).min);
+	{
+		uint64_t early_ms = query->since_ms - Min(query->since_ms, TIME_MARGIN_MS + 1);
+
+		after = Max(after, revision_bounds(live, early_ms, live->revision).min);
+		owed_after = Max(after, revision_bounds(live, query->since_ms - 1, live->revision).min);
+	}
 	if (query->until_ms != 0)
 		reach->last_revision =
-			Min(reach->last_revision, revision_bounds(live, query->until_ms, live->revision).max);
+			Min(reach->last_revision,
+				revision_bounds(live, query->until_ms + TIME_MARGIN_MS, live->revision).max);
 	if (query->until_revision != 0)
 		reach->last_revision = Min(reach->last_revision, query->until_revision);
-	reach->last_ms = change_at_revision(live, reach->last_revision).wall_ms;
+	reach->last_ms = change_at_revision(live, reach->last_revision, false).wall_ms;
 	code = live_read(live, &query->selections[0], 1, deadline_in(1), &reply);
 	if (code != RPC_OK && code != RPC_OUT_OF_RANGE)
 		return false;
@@ -676,10 +797,10 @@ live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach 
 		if (!scan_selection(&scan))
 			return false;
 	}
-	first = change_at_revision(live, Max(reach->first_revision, 2));
+	first = change_at_revision(live, Max(reach->first_revision, 2), false);
 	reach->first_ms = first.wall_ms;
 	reach->first_latest_ms = first.bounds.latest_ms;
-	reach->is_truncated = reach->first_revision - 1 > after;
+	reach->is_truncated = reach->first_revision - 1 > owed_after;
 	reach->has_times = live->has_times;
 	return true;
 }

@@ -7,19 +7,21 @@
 #include "rusd_fe.h"
 
 #include "../common/jsontext.h"
+#include "advise.h"
+#include "bursts.h"
 #include "changes.h"
 #include "ctl.h"
 #include "remotearchive.h"
 #include "timeoption.h"
 
-/* So many deletes in a row are a burst. */
-#define BURST_KEYS_MIN 20
-/* A longer pause ends a burst.  Without times, the revisions between two deletes stand in for it. */
-#define BURST_PAUSE_MS 5000
-#define BURST_PAUSE_REVISIONS 100
-#define BURST_PREFIX_BYTES_MAX 256
+/* A run of deletes is held back until it ends, or reaches one of these. */
+#define RUN_ITEMS_MAX 32768
+#define RUN_BYTES_MAX (16 << 20)
+/* Steady deletes that last longer may be routine. */
+#define ROUTINE_MS 10000
 /* JSON summarizes this many of the last bursts, after the changes. */
 #define BURSTS_KEPT 1000
+#define FILTER_OPTIONS "since until after-revision until-revision deletes-only values expand"
 
 static struct
 {
@@ -50,15 +52,12 @@ Flag history_flags[] = {
 	 "accept a snapshot without a checksum, such as a copy of etcd's database"},
 	{0}};
 
-/* Deletes without a listed put or a pause between them. */
-typedef struct Burst
+typedef struct HeldLine
 {
-	uint64_t keys;
-	int64_t first_revision, last_revision;
-	uint64_t first_ms, last_ms;
-	size_t prefix_length;
-	uint8_t prefix[BURST_PREFIX_BYTES_MAX]; /* common to all keys */
-} Burst;
+	struct HeldLine *next;
+	const Deletion *deletion; /* NULL: a put */
+	char text[];
+} HeldLine;
 
 typedef struct History
 {
@@ -66,10 +65,16 @@ typedef struct History
 	bool summarizes;
 	uint64_t changes;
 	uint64_t untimed_changes;
-	Burst burst;
-	char *held[BURST_KEYS_MIN]; /* its lines, while it may still end too short */
-	Burst *bursts;              /* a ring of BURSTS_KEPT */
+
+	Deletion *run; /* room for RUN_ITEMS_MAX */
+	size_t run_length;
+	HeldLine *held, **held_end;
+	size_t held_bytes;
+	Burst unfinished; /* if the previous run was cut in a burst; otherwise it has no keys */
+
+	Burst *bursts; /* a ring of BURSTS_KEPT */
 	uint64_t burst_count;
+	Burst largest[BURST_KIND_COUNT];
 } History;
 
 /* ---- lines ---- */
@@ -161,6 +166,17 @@ print_json_change(const History *history, const KeyChange *change)
 	putchar('}');
 }
 
+/* The largest burst displaces the oldest one that is kept. */
+static const Burst *
+kept_burst(const History *history, uint64_t number, bool is_oldest)
+{
+	const Burst *burst = &history->bursts[number % BURSTS_KEPT], *largest = history->largest;
+
+	for (const Burst *other = largest; other < history->largest + BURST_KIND_COUNT; other++)
+		largest = other->keys > largest->keys ? other : largest;
+	return is_oldest && largest->first_revision < burst->first_revision ? largest : burst;
+}
+
 static void
 print_json_end(const History *history, const ChangeReach *reach)
 {
@@ -171,7 +187,7 @@ print_json_end(const History *history, const ChangeReach *reach)
 	printf("%s],\"bursts\":[", history->changes == 0 ? "{\"changes\":[" : "\n");
 	for (uint64_t i = first; i < history->burst_count; i++)
 	{
-		const Burst *burst = &history->bursts[i % BURSTS_KEPT];
+		const Burst *burst = kept_burst(history, i, i == first);
 
 		printf("%s{\"keys\":%" PRIu64 ",\"first_revision\":%" PRId64 ",\"last_revision\":%" PRId64,
 			   i > first ? "," : "", burst->keys, burst->first_revision, burst->last_revision);
@@ -191,74 +207,199 @@ print_json_end(const History *history, const ChangeReach *reach)
 /* ---- bursts ---- */
 
 static void
-end_burst(History *history)
+release_lines(History *history)
 {
-	bool is_long = history->burst.keys >= BURST_KEYS_MIN;
+	const Deletion *previous = NULL;
 
-	for (size_t i = 0; i < BURST_KEYS_MIN && history->held[i] != NULL; i++)
+	while (history->held != NULL)
 	{
-		if (!is_long)
-			fputs(history->held[i], stdout);
-		free(history->held[i]);
-		history->held[i] = NULL;
-	}
-	if (is_long && history->summarizes)
-		print_burst_line(&history->burst);
-	if (is_long)
-		history->bursts[history->burst_count++ % BURSTS_KEPT] = history->burst;
-	history->burst.keys = 0;
-}
+		HeldLine *line = history->held;
+		const Deletion *deletion = line->deletion;
+		const void *mark = ctl_mark();
 
-static bool
-continues_burst(const Burst *burst, const KeyChange *change)
-{
-	if (burst->last_ms == 0 || change->wall_ms == 0)
-		return change->revision - burst->last_revision <= BURST_PAUSE_REVISIONS;
-	return change->wall_ms <= burst->last_ms + BURST_PAUSE_MS;
+		if (deletion == NULL || deletion->first == NULL)
+			fputs(line->text, stdout);
+		else if (deletion->first == deletion && deletion != previous)
+			print_burst_line(&deletion->deletes);
+		previous = deletion != NULL ? deletion : previous;
+		history->held = line->next;
+		free(line);
+		ctl_release(mark);
+	}
+	history->held_end = &history->held;
+	history->held_bytes = 0;
 }
 
 static void
-add_to_burst(Burst *burst, const KeyChange *change)
+end_run(History *history, bool is_cut)
 {
-	Bytes key = change->kv.key;
-	size_t common = 0;
+	Deletion *run = history->run, *end = run + history->run_length;
+	Burst earlier = history->unfinished;
 
-	if (burst->keys++ == 0)
+	history->unfinished.keys = 0;
+	if (run == end)
+		return;
+	bursts_find(run, history->run_length);
+	release_lines(history);
+	for (const Deletion *at = run; at < end; at++)
 	{
-		burst->first_revision = change->revision;
-		burst->first_ms = change->wall_ms;
-		burst->prefix_length = Min(key.length, sizeof(burst->prefix));
-		memcpy(burst->prefix, key.data, burst->prefix_length);
+		bool continues = at == run && earlier.keys > 0;
+		const Burst *whole = continues ? &earlier : &at->deletes;
+
+		if (at->first != at)
+			continue;
+		history->bursts[history->burst_count++ % BURSTS_KEPT] = at->deletes;
+		if (continues)
+			burst_extend(&earlier, &at->deletes);
+		if (whole->keys >= history->largest[whole->kind].keys)
+			history->largest[whole->kind] = *whole;
+		if (is_cut && end[-1].first == at)
+			history->unfinished = *whole;
 	}
-	while (common < Min(key.length, burst->prefix_length) &&
-		   key.data[common] == burst->prefix[common])
-		common++;
-	burst->prefix_length = common;
-	burst->last_revision = change->revision;
-	burst->last_ms = change->wall_ms;
+	history->run_length = 0;
+}
+
+/* Returns the deletion to which a delete belongs, or NULL for a put. */
+static const Deletion *
+add_to_run(History *history, const KeyChange *change)
+{
+	Deletion *last = history->run_length > 0 ? &history->run[history->run_length - 1] : NULL;
+	bool is_new = last == NULL || last->deletes.last_revision != change->revision;
+	uint64_t pause_ms =
+		last != NULL ? burst_pause_ms(&last->deletes, change->revision, change->wall_ms) : 0;
+	Burst key = {.keys = 1,
+				 .first_revision = change->revision,
+				 .last_revision = change->revision,
+				 .first_ms = change->wall_ms,
+				 .last_ms = change->wall_ms,
+				 .prefix_length = Min(change->kv.key.length, BURST_PREFIX_BYTES_MAX)};
+
+	if (last != NULL && is_new &&
+		(pause_ms > BURST_PAUSE_MS || history->run_length == RUN_ITEMS_MAX ||
+		 history->held_bytes > RUN_BYTES_MAX))
+	{
+		end_run(history, pause_ms <= BURST_PAUSE_MS);
+		last = NULL;
+	}
+	if (!change->is_delete)
+		return NULL;
+	memcpy(key.prefix, change->kv.key.data, key.prefix_length);
+	if (is_new)
+		history->run[history->run_length++] =
+			(Deletion){.deletes = key, .at_ms = last != NULL ? last->at_ms + pause_ms : 0};
+	else
+		burst_extend(&last->deletes, &key);
+	return &history->run[history->run_length - 1];
+}
+
+static void
+hold_line(History *history, const Deletion *deletion, const char *text)
+{
+	size_t size = sizeof(HeldLine) + strlen(text) + 1;
+	HeldLine *line = malloc(size);
+
+	if (line == NULL)
+		ctl_fail(EXIT_ERROR, "out of memory");
+	*line = (HeldLine){.deletion = deletion};
+	memcpy(line->text, text, size - sizeof(HeldLine));
+	*history->held_end = line;
+	history->held_end = &line->next;
+	history->held_bytes += size;
 }
 
 static void
 take_change(void *arg, const KeyChange *change)
 {
 	History *history = arg;
-	Burst *burst = &history->burst;
+	const Deletion *deletion = history->is_one_key ? NULL : add_to_run(history, change);
 
-	if (burst->keys > 0 && (!change->is_delete || !continues_burst(burst, change)))
-		end_burst(history);
-	if (change->is_delete && !history->is_one_key)
-		add_to_burst(burst, change);
 	if (ctl.format == OUTPUT_JSON)
 		print_json_change(history, change);
-	else if (burst->keys == 0 || !history->summarizes)
+	else if (history->run_length == 0 || !history->summarizes)
 		fputs(change_line(history, change), stdout);
-	else if (burst->keys < BURST_KEYS_MIN &&
-			 (history->held[burst->keys - 1] = strdup(change_line(history, change))) == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
+	else if (deletion == NULL || deletion->deletes.keys < BURST_KEYS_MIN)
+		hold_line(history, deletion, change_line(history, change));
 	history->changes++;
 	history->untimed_changes += change->wall_ms == 0;
 	if (ferror(stdout))
 		leave(EXIT_IO);
+}
+
+/* ---- advice ---- */
+
+static const char *
+command_line(const char *command, const Selection *selection, const char *kept, const char *added)
+{
+	return advised_line((Advised){command, selection, 1, history_flags, kept, added});
+}
+
+/* recover takes no range, and --all would also bring back what was deleted elsewhere. */
+static Selection
+undo_selection(const Selection *selection, const Burst *burst)
+{
+	char *prefix = ctl_printf("%.*s", (int) burst->prefix_length, burst->prefix);
+	char *slash = strrchr(prefix, '/');
+
+	if (given.pattern != NULL || (given.prefix && selection->key.data[0] != 0))
+		return *selection;
+	/* The first keys of a script may have preceded the burst. */
+	if (slash != NULL)
+		slash[1] = '\0';
+	return selection_of_arguments(1, &prefix, true, NULL);
+}
+
+static void
+advise_undo(const Selection *listed, const Burst *burst, const ChangeReach *reach,
+			const char *doubt)
+{
+	Selection selection = undo_selection(listed, burst);
+	bool is_one_revision = burst->first_revision == burst->last_revision;
+	bool is_compacted = burst->last_revision <= reach->first_revision && !reach->has_gap;
+	/* An archive is replayed from a backup on, so it has no state before that. */
+	bool has_state = is_one_revision && (reach->source != SOURCE_ARCHIVE || burst->first_ms != 0);
+	int64_t after = Max(burst->undo_after, 1);
+	const char *point;
+
+	if (reach->first_revision < burst->first_revision)
+		after = Max(after, reach->first_revision);
+	point =
+		ctl_printf("--%s=%" PRId64, has_state ? "to-revision" : "deleted-after-revision", after);
+	ctl_complain("%" PRIu64 " keys were deleted %s revision %" PRId64 "%s%s.", burst->keys,
+				 is_one_revision ? "at" : "from", burst->first_revision,
+				 is_one_revision ? "" : ctl_printf(" to %" PRId64, burst->last_revision), doubt);
+	if (is_compacted)
+		ctl_complain(
+			"Their values are compacted.  Preview their recovery from an older snapshot:%s",
+			command_line("recover", &selection, "", "--snapshot=FILE"));
+	else
+		ctl_complain(
+			"Preview their recovery, which also returns other keys that were deleted %s:%s",
+			is_one_revision ? "since then" : "just before or since then",
+			command_line("recover", &selection, SOURCE_OPTIONS, point));
+}
+
+/*
+ * Names the largest burst first.  Routine deletes can outnumber a mistake, so a more distinct burst is
+ * named too, and a long steady one comes last.
+ */
+static void
+advise_on_bursts(const History *history, const Selection *selection, const ChangeReach *reach)
+{
+	const Burst *steady = &history->largest[BURST_STEADY], *named[BURST_KIND_COUNT];
+	Burst start = {.last_revision = steady->first_revision, .last_ms = steady->first_ms};
+	size_t count = 0;
+	bool has_doubt;
+
+	for (const Burst *burst = history->largest; burst <= steady; burst++)
+		if (burst->keys > (count > 0 ? named[count - 1]->keys : 0))
+			named[count++] = burst;
+	has_doubt = count > 1 && named[count - 1] == steady &&
+				burst_pause_ms(&start, steady->last_revision, steady->last_ms) > ROUTINE_MS;
+	ctl_complain("--expand lists the keys of a burst.");
+	for (count -= has_doubt; count > 0; count--)
+		advise_undo(selection, named[count - 1], reach, "");
+	if (has_doubt)
+		advise_undo(selection, steady, reach, ", at a steady rate that may be routine");
 }
 
 /* ---- the command ---- */
@@ -292,24 +433,27 @@ print_notes(const History *history, const ChangeQuery *query, const ChangeReach 
 		ctl_complain("No changes found%s.", history->is_one_key && given.pattern == NULL
 												? ": for a prefix, add --prefix"
 												: "");
-	if (history->summarizes && history->burst_count > 0)
-		ctl_complain(
-			"--expand lists the keys of a burst.  To undo the last one, use recover --to-revision "
-			"%" PRId64 ".",
-			history->bursts[(history->burst_count - 1) % BURSTS_KEPT].first_revision - 1);
-	ctl_complain("%s", changes_reach_text(reach));
+	ctl_complain("%s%s", changes_reach_text(reach), changes_retention_text(reach));
 	if (!reach->has_times)
 		untimed = reach->source == SOURCE_SNAPSHOT ? ", because a snapshot has no times"
 												   : ", because the server records no times";
 	else if (reach->source == SOURCE_CLUSTER)
-		untimed = ", except perhaps to members that are not in --endpoints";
+		untimed = " to all members that could be asked";
 	if (history->untimed_changes > 0 && (query->since_ms != 0 || query->until_ms != 0))
 		ctl_complain("Warning: %" PRIu64 " of the changes may lie outside --since and --until: "
 					 "their time is unknown%s",
 					 history->untimed_changes, untimed);
 	if (reach->is_truncated && (query->since_ms != 0 || query->after_revision != 0))
-		ctl_complain("Warning: changes may be missing: the source is not known to reach back to %s",
-					 query->since_ms != 0 ? "--since" : "--after-revision");
+		ctl_complain(
+			"Warning: changes may be missing: the source is not known to reach back to %s%s",
+			query->since_ms != 0 ? "--since" : "--after-revision",
+			reach->source == SOURCE_ARCHIVE || history->burst_count > 0
+				? ""
+				: ctl_printf(
+					  ".  If there is an archive, read that:%s",
+					  command_line("history", query->selections, FILTER_OPTIONS, "--archive=DIR")));
+	if (history->summarizes && history->burst_count > 0)
+		advise_on_bursts(history, query->selections, reach);
 }
 
 int
@@ -327,6 +471,7 @@ run_history(int argc, char **argv)
 						 .until_revision = given.until_revision,
 						 .deletes_only = given.deletes_only,
 						 .wants_previous = given.values,
+						 .shows_times = true,
 						 .take = take_change,
 						 .arg = &history};
 
@@ -342,9 +487,11 @@ run_history(int argc, char **argv)
 	history.is_one_key = selection.range_end.length == 0;
 	history.summarizes = ctl.format == OUTPUT_SIMPLE && !given.expand && !given.values;
 	history.bursts = ctl_alloc(BURSTS_KEPT * sizeof(Burst));
+	history.run = ctl_alloc(RUN_ITEMS_MAX * sizeof(Deletion));
+	history.held_end = &history.held;
 
 	reach = changes_read(&query);
-	end_burst(&history);
+	end_run(&history, false);
 	if (ctl.format == OUTPUT_JSON)
 		print_json_end(&history, &reach);
 	print_notes(&history, &query, &reach);

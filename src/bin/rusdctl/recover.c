@@ -107,7 +107,7 @@ check_options(int argc)
 }
 
 static Origin
-given_origin(void)
+given_origin(Plan *plan)
 {
 	Origin origin = {.snapshot = given.snapshot,
 					 .archive = given.archive,
@@ -115,13 +115,19 @@ given_origin(void)
 					 .revision = Max(Max(given.revision, given.after), 0),
 					 .time = given.since != NULL ? given.since : given.time};
 	const char *option = given.since != NULL ? "deleted-since" : "to-time";
+	char absolute[INSTANT_TEXT_SIZE];
 	Instant instant;
 
+	if (origin.revision != 0)
+		plan->point = ctl_printf("--%s=%" PRId64,
+								 plan->is_undelete ? "deleted-after-revision" : "to-revision",
+								 origin.revision);
 	if (origin.time == NULL)
 		return origin;
 	instant = time_option(option, origin.time);
 	/* 0 would mean no time. */
 	origin.wall_ms = given.since != NULL ? Max(instant.first_ms, 1) : instant.last_ms;
+	plan->point = ctl_printf("--%s=%s", option, instant_format(absolute, origin.wall_ms));
 	/* The replay of an archive refuses such a target itself, and shows where the archive ends. */
 	if (instant.first_ms > clock_os.wall_ns(&clock_os) / NS_PER_MS &&
 		(given.since != NULL || !origin_has_archive(&origin)))
@@ -190,49 +196,80 @@ check_source_cluster(const Plan *plan)
 	else if (plan->source_cluster_id != plan->cluster_id && !given.other_cluster)
 		ctl_fail(EXIT_ERROR,
 				 "the source is from cluster %s, but the target is cluster %s: check --endpoints, "
-				 "or add --other-cluster",
-				 hex_id(plan->source_cluster_id), hex_id(plan->cluster_id));
+				 "or add --other-cluster to mix its keys into this one:%s",
+				 hex_id(plan->source_cluster_id), hex_id(plan->cluster_id),
+				 advise_again(plan, "--other-cluster"));
+}
+
+static const char *
+range_text(const Plan *plan, const RestoreRange *range)
+{
+	Bytes name = selection_name(range);
+
+	if (plan->pattern != NULL)
+		return ctl_printf("that matches %s", quoted(plan->pattern, strlen(plan->pattern)));
+	return ctl_printf("%s%s", range->range_end.length == 0 ? "" : "with the prefix ",
+					  quoted(name.data, name.length));
 }
 
 does_not_return static void
-fail_empty(const Plan *plan, const RestoreRange *range, const Origin *origin)
+fail_empty(const Plan *plan, size_t index)
 {
-	Bytes name = selection_name(range);
+	const RestoreRange *range = &plan->ranges[index];
+	const char *which = range_text(plan, range);
 	bool is_key = plan->pattern == NULL && range->range_end.length == 0;
-	const char *which =
-		plan->pattern != NULL
-			? ctl_printf("that matches %s", quoted(plan->pattern, strlen(plan->pattern)))
-			: ctl_printf("%s%s", is_key ? "" : "with the prefix ", quoted(name.data, name.length));
 
-	if (!origin_is_cluster(origin) && source_ends_early(plan))
-		defer_warning(ctl_printf("the source ends at revision %" PRId64
-								 ": for later deletes, read the cluster's own history",
-								 plan->source_revision));
 	print_warnings();
+	if (plan->lacks_times)
+		ctl_fail(EXIT_ERROR, "nothing was recovered: the plan leaves out %s", plan->unseen);
+	if (plan->lacks_deletes)
+	{
+		ctl_complain("Nothing was recovered: %s could not be seen, and the rest of the period has "
+					 "no deleted key %s",
+					 plan->unseen, which);
+		leave(EXIT_ERROR);
+	}
 	if (plan->is_undelete)
 		ctl_fail(EXIT_ERROR,
 				 "the source has no key %s that was deleted in that period: check the spelling, "
-				 "%sor begin earlier",
-				 which, is_key ? "add --prefix, " : "");
+				 "%sor begin earlier.  This lists its deletes:%s",
+				 which, is_key ? "add --prefix, " : "", advise_history(plan, index));
 	ctl_fail(EXIT_ERROR,
 			 "the source has no key %s at revision %" PRId64
-			 ": check the spelling, %sor choose a point before the delete",
-			 which, plan->source_revision, is_key ? "add --prefix, " : "");
+			 ": check the spelling, %sor choose a point before the delete.  This lists its "
+			 "deletes:%s",
+			 which, plan->source_revision, is_key ? "add --prefix, " : "",
+			 advise_history(plan, index));
 }
 
 /* Each range counts by itself, or --delete-new would empty a mistyped one among several. */
 static void
-check_selection(const Plan *plan, KeyFile *source, const Origin *origin)
+check_selection(Plan *plan, KeyFile *source, const Origin *origin)
 {
+	/* Where deletes could not be seen, an empty range is no sign of a typo. */
+	bool is_excused = plan->lacks_deletes && source->unread > 0;
+	KeyState state;
+	bool more = keyfile_read(source, &state);
+
 	for (size_t i = 0; i < plan->range_count; i++)
 	{
-		KeyState state;
+		const RestoreRange *range = &plan->ranges[i];
 
-		do
+		while (more && compare_bytes(state.key, range->key) < 0)
+			more = keyfile_read(source, &state);
+		if (more && selection_has(range, state.key))
+			continue;
+		if (is_excused)
 		{
-			if (!keyfile_read(source, &state))
-				fail_empty(plan, &plan->ranges[i], origin);
-		} while (!selection_has(&plan->ranges[i], state.key));
+			defer_warning(ctl_printf("found no deleted key %s", range_text(plan, range)));
+			continue;
+		}
+		if (!origin_is_cluster(origin) && source_ends_early(plan))
+			check_later_deletes(origin, plan);
+		else if (!origin_is_cluster(origin) && plan->is_undelete)
+			defer_warning(ctl_printf("the source may end before the delete.\n%s",
+									 advise_state_of_source(plan)));
+		fail_empty(plan, i);
 	}
 	keyfile_rewind(source);
 }
@@ -300,7 +337,7 @@ open_source(Plan *plan, KeyFile *unsaved, int argc, char **argv)
 		select_pattern(plan, argc, argv);
 	else
 		select_ranges(plan, (size_t) argc, argv);
-	origin = given_origin();
+	origin = given_origin(plan);
 	/* Report a wrong endpoint or password before a long download. */
 	cluster_identify(plan);
 	saved = saved_find(&origin, plan, given.apply);
@@ -326,6 +363,7 @@ run_recover(int argc, char **argv)
 				 .overwrites = given.overwrite,
 				 .deletes_new = given.delete_new,
 				 .is_undo = given.undo != NULL,
+				 .undo_path = given.undo_file,
 				 .batch_limit = {batch_checked_ops(given.max_ops), TRANSACTION_BYTES_MAX}};
 	KeyFile unsaved, current;
 	KeyFile *source;
@@ -347,7 +385,7 @@ run_recover(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS,
 				 "the plan overwrites or deletes keys: add --undo-file=FILE to save them first");
 	if (!plan.is_undo)
-		check_stale_values(&plan);
+		check_stale_values(&plan, given.apply);
 	if (!given.skip_quota_check)
 		quota_check(&plan, given.apply);
 	if (given.apply && given.undo_file != NULL && plan.writes > 0)
@@ -357,9 +395,10 @@ run_recover(int argc, char **argv)
 		plan_apply(&plan);
 	saved_finish(&plan, given.apply);
 	keyfile_close(&plan.steps);
-	if (given.apply && plan.lacks_deletes)
-		ctl_fail(EXIT_ERROR,
-				 "all planned writes are done, but other keys that were deleted in that "
-				 "period may still be missing: see the warnings above");
-	return 0;
+	if (!given.apply || !plan.lacks_deletes)
+		return 0;
+	ctl_complain("Incomplete: all planned writes are done, but other keys may still be missing, "
+				 "because the recovery could not see %s",
+				 plan.unseen);
+	return EXIT_ERROR;
 }

@@ -13,6 +13,7 @@
 #include "batch.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
+#include "selection.h"
 
 /* A key that does not exist has only its name, and so the version 0. */
 typedef RecordKeyValue KeyState;
@@ -120,6 +121,8 @@ typedef struct Plan
 	bool deletes_new;
 	bool is_undo;
 	BatchSize batch_limit;
+	const char *undo_path; /* --undo-file, unless it has proved unusable; or NULL */
+	const char *point;     /* the option with the revision or the absolute time, or NULL */
 
 	uint64_t cluster_id;
 	int64_t revision;
@@ -128,6 +131,12 @@ typedef struct Plan
 	bool lacks_deletes;       /* the source of an undelete does not cover the whole period */
 	bool lacks_later_deletes; /* a rerun could not read all that followed its saved source */
 	const char *saved_path;   /* of the saved source, or NULL */
+	const char *unseen;       /* with lacks_deletes: names what is missing */
+	bool lacks_times;         /* the cause is that times are unknown */
+
+	/* Changes that are included although they may lie just outside the given time. */
+	uint64_t approximate_changes;
+	int64_t first_approximate, last_approximate; /* revisions */
 
 	/* Set by check_stale_values(). */
 	bool is_stale_known;
@@ -154,6 +163,29 @@ extern bool plan_next_write(Plan *plan, Step *step);
 /* An upper bound of what the step adds to a transaction. */
 extern size_t step_bytes(const Step *step);
 
+/* ==== recoveradvice.c ==== */
+
+extern Selection *plan_selections(const Plan *plan);
+
+/* These return a new line with a command (advise.h).  `added` is shell syntax. */
+
+/* This command, with more options. */
+extern const char *advise_again(const Plan *plan, const char *added);
+/* Continues this run from its saved source. */
+extern const char *advise_resume(const Plan *plan, const char *path);
+/* Previews the rest of another run, whose options and clusters are those of `saved`. */
+extern const char *advise_saved(const char *path, const Plan *saved);
+/* The same keys from another point, and from another source unless it is kept. */
+extern const char *advise_source(const Plan *plan, bool keeps_source, const char *added);
+/* Previews the last values of the keys that were deleted after the source's revision. */
+extern const char *advise_last_values(const Plan *plan, bool will_apply);
+/* Lists the source's deletes in one of the plan's ranges. */
+extern const char *advise_history(const Plan *plan, size_t range);
+
+/* These return sentences that say what each command gives up, and the commands. */
+extern const char *advise_backups(const Plan *plan, bool offers_archive);
+extern const char *advise_state_of_source(const Plan *plan);
+
 /* ==== recoverundo.c ==== */
 
 /* Ensures that the file durably records all writes of the plan.  Never changes an existing file. */
@@ -175,6 +207,8 @@ typedef enum WriteResult
 
 /* Sets plan->cluster_id, and plan->revision to the current one. */
 extern void cluster_identify(Plan *plan);
+/* For a child process, which must not use its parent's connection. */
+extern void cluster_forget_connection(void);
 /* Returns a temporary file with the selected keys at a revision. */
 extern KeyFile cluster_copy(const Plan *plan, int64_t revision, bool is_source);
 /* Revision 0 is the current one.  Returns false on failure. */
@@ -222,8 +256,9 @@ typedef struct Origin
 	bool skips_digest;
 	/* The point to recover to, or where the deletes of an undelete begin.  At most one is set. */
 	int64_t revision;
-	const char *time; /* as typed */
-	uint64_t wall_ms; /* what `time` means in this run */
+	const char *time;       /* as typed */
+	uint64_t wall_ms;       /* what `time` means in this run */
+	int64_t until_revision; /* where the deletes of an undelete end; 0: with the source */
 } Origin;
 
 extern bool origin_has_archive(const Origin *origin);
@@ -237,8 +272,10 @@ extern KeyFile origin_read(const Origin *origin, Plan *plan);
 extern bool add_later_deletes(Plan *plan, KeyFile *source, bool is_rerun, KeyFile *extended);
 /* Is the source of an undelete from the target cluster, which has later revisions? */
 extern bool source_ends_early(const Plan *plan);
+/* If an undelete's source has no deletes of the period, finds out whether it ends before them. */
+extern void check_later_deletes(const Origin *origin, Plan *plan);
 /* Warns if keys were written between the source's revision and their delete. */
-extern void check_stale_values(Plan *plan);
+extern void check_stale_values(Plan *plan, bool will_apply);
 
 /* ==== recoversaved.c ==== */
 

@@ -49,6 +49,12 @@ cluster_disconnect(void)
 	cluster.client = NULL;
 }
 
+void
+cluster_forget_connection(void)
+{
+	cluster.client = NULL;
+}
+
 /* etcd reports overload and dropped proposals as Unknown.  A reset stream gives the last two. */
 static bool
 is_transient(int code)
@@ -194,7 +200,6 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 	Progress progress =
 		progress_begin_plain(is_source ? "reading the history" : "reading the cluster", 0);
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-	const char *remedy = is_source ? ": use --snapshot or an archive" : ": run the command again";
 	uint8_t *next_key = NULL;
 	uint64_t done = 0;
 
@@ -212,6 +217,10 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 
 		if (reply == NULL)
 		{
+			const char *remedy = is_source ? ctl_printf(": use --snapshot or an archive\n%s",
+														advise_backups(plan, true))
+										   : ": run the command again";
+
 			progress_end(&progress);
 			ctl_fail(EXIT_ERROR, "could not read revision %" PRId64 " (%s)%s", revision, error,
 					 code == RPC_OUT_OF_RANGE ? remedy : "");

@@ -177,6 +177,11 @@ print_clusters(const Plan *plan)
 static void
 print_advice(const Plan *plan, bool will_apply)
 {
+	if (plan->approximate_changes > 0)
+		printf("Times are approximate: the plan includes the changes of revisions %" PRId64
+			   " to %" PRId64 ", which may lie just %s the given time.\n",
+			   plan->first_approximate, plan->last_approximate,
+			   plan->is_undelete ? "before" : "after");
 	if (plan->totals[ACTION_KEEP_CHANGED] > 0 && !plan->is_undo)
 		puts("Keys that have another value now are kept, unless you add --overwrite.");
 	if (plan->totals[ACTION_KEEP_NEW] > 0)
@@ -204,6 +209,8 @@ print_json_summary(const Plan *plan)
 		{NULL, NULL, "transactions", FIELD_NUMBER, plan->transactions},
 		{NULL, NULL, "atomic", FIELD_BOOL, plan->transactions <= 1},
 		{NULL, NULL, plan->is_stale_known ? "stale_keys" : NULL, FIELD_NUMBER, plan->stale_keys},
+		{NULL, NULL, plan->approximate_changes > 0 ? "approximate_changes" : NULL, FIELD_NUMBER,
+		 plan->approximate_changes},
 		{NULL, NULL, plan->is_undelete ? "complete" : NULL, FIELD_BOOL,
 		 !plan->lacks_deletes && !plan->lacks_later_deletes},
 		{NULL, NULL, plan->saved_path != NULL ? "saved_source" : NULL, FIELD_TEXT,
@@ -237,6 +244,9 @@ print_plan(Plan *plan, bool will_apply)
 	if (fflush(stdout) != 0 || ferror(stdout))
 		leave(EXIT_IO);
 	print_warnings();
+	if (!will_apply && !is_json() && plan->writes > 0)
+		ctl_complain("Nothing was written.  This command writes the plan:%s",
+					 advise_again(plan, "--apply"));
 }
 
 void

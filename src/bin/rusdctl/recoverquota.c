@@ -9,6 +9,7 @@
  */
 #include "rusd_fe.h"
 
+#include "advise.h"
 #include "base/port/clock.h"
 #include "recover.h"
 #include "storage/store/estimate.h"
@@ -132,10 +133,13 @@ report_excess(const Plan *plan, const Etcdserverpb__StatusResponse *status, uint
 	print_warnings();
 	ctl_fail(EXIT_ERROR,
 			 "%s: nothing was written\n"
-			 "Raise --quota-backend-bytes, or discard the history of all keys with \"rusdctl "
-			 "compaction --physical %" PRId64 "\" (on etcd, also \"rusdctl defrag\").  "
-			 "To write regardless, add --skip-quota-check.",
-			 excess, plan->revision);
+			 "Raise the server's --quota-backend-bytes, or discard the history of all keys:%s%s\n"
+			 "Or write regardless, which can raise the alarm NOSPACE for all clients:%s",
+			 excess,
+			 advised_line((Advised){
+				 .command = ctl_printf("compaction --physical %" PRId64, plan->revision)}),
+			 cluster_is_rusd() ? "" : advised_line((Advised){.command = "defrag"}),
+			 advise_again(plan, "--skip-quota-check"));
 }
 
 void

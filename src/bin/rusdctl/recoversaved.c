@@ -12,9 +12,12 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "base/port/clock.h"
 #include "base/port/filelock.h"
 #include "base/port/scratch.h"
@@ -52,6 +55,9 @@ typedef struct Saved
 static Saved saved;
 static char unfinished_path[PATH_MAX];
 static char kept_path[PATH_MAX];
+static const Plan *kept_plan; /* of the run that has set kept_path */
+/* Files of earlier runs whose values the source still has.  This run's file replaces them. */
+static List superseded;
 
 static void
 at_program_exit(void)
@@ -60,9 +66,9 @@ at_program_exit(void)
 		(void) unlink(unfinished_path);
 	if (*kept_path != '\0' && access(kept_path, F_OK) == 0)
 		(void) fprintf(stderr,
-					   "The source values are saved, and survive a compaction.  The same command "
-					   "continues from them, as does --resume=%s\n",
-					   printable(kept_path));
+					   "The recovery is unfinished.  Its source values are saved, and survive a "
+					   "compaction.  The same command continues from them, as does:%s\n",
+					   advise_resume(kept_plan, kept_path));
 }
 
 static void
@@ -243,8 +249,14 @@ continue_from(const Saved *from, Plan *plan, bool will_apply)
 	plan->source_revision = saved.plan.source_revision;
 	plan->saved_path = saved.file.name;
 	if (plan->lacks_deletes)
+	{
+		plan->unseen = ctl_printf("some of the period up to revision %" PRId64
+								  ", which the saved source lacks",
+								  plan->source_revision);
 		defer_warning("the saved source does not cover the whole period, so deleted keys may be "
 					  "missing");
+	}
+	kept_plan = plan;
 	if (will_apply)
 		remember_path(kept_path, saved.file.name);
 	return &saved.file;
@@ -300,21 +312,131 @@ is_other_history(Saved *candidate, const Origin *origin, const Plan *plan)
 	return differs;
 }
 
+static bool
+is_newest_of_archive(const Origin *origin)
+{
+	return origin_has_archive(origin) && origin->revision == 0 && origin->time == NULL;
+}
+
 /* Would the options select something else by now? */
 static bool
 has_moved(const Saved *candidate, const Origin *origin, const Plan *plan)
 {
 	/* A period of deletes ends now. */
 	return origin->wall_ms != candidate->wall_ms || plan->is_undelete ||
-		   (origin_has_archive(origin) && origin->revision == 0 && origin->time == NULL);
+		   is_newest_of_archive(origin);
 }
 
-/* Takes over the descriptor.  Returns NULL, with a warning, if the file cannot be used. */
+/* Reads the source at the saved point.  Ends the program if that fails. */
+static bool
+source_has_values(Saved *candidate, const Origin *origin, const Plan *plan)
+{
+	Plan again = candidate->plan;
+	Origin then = *origin;
+	KeyState wanted, found;
+	KeyFile keys;
+
+	again.revision = plan->revision;
+	then.wall_ms = candidate->wall_ms;
+	then.until_revision = candidate->plan.source_revision;
+	if (is_newest_of_archive(origin))
+		then.revision = candidate->plan.source_revision;
+	keys = origin_read(&then, &again);
+	while (keyfile_read(&candidate->file, &wanted))
+	{
+		do
+		{
+			if (!keyfile_read(&keys, &found))
+				return false;
+		} while (compare_bytes(found.key, wanted.key) < 0);
+		if (compare_bytes(found.key, wanted.key) != 0 || !same_content(&found, &wanted))
+			return false;
+	}
+	return true;
+}
+
+/* A child reads, because a process can read only one backup, and ends if that fails. */
+static bool
+is_still_readable(Saved *candidate, const Origin *origin, const Plan *plan)
+{
+	int status;
+	pid_t child;
+
+	(void) signal(SIGCHLD, SIG_DFL);
+	/* The two processes share the file's offset, so neither may have read ahead. */
+	if (fflush(stdout) != 0 || fflush(candidate->file.stream) != 0 || (child = fork()) < 0)
+		ctl_fail(EXIT_ERROR, "could not check the saved source: %s", strerror(errno));
+	if (child == 0)
+	{
+		int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+
+		/* The child's errors would look like those of this run. */
+		if (null >= 0)
+			(void) dup2(null, STDERR_FILENO);
+		cluster_forget_connection();
+		_exit(source_has_values(candidate, origin, plan) ? 0 : EXIT_ERROR);
+	}
+	if (waitpid(child, &status, 0) != child)
+		ctl_fail(EXIT_ERROR, "could not check the saved source: %s", strerror(errno));
+	keyfile_rewind(&candidate->file);
+	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+/* The file may be the last copy, so the advice is not to remove it. */
+static const char *
+finish_or_set_aside(const char *path, const Plan *options)
+{
+	const char *slash = strrchr(path, '/');
+	int directory_length = slash != NULL ? (int) (slash + 1 - path) : 0;
+	const char *aside =
+		ctl_printf("%.*sset-aside.%s", directory_length, path, path + directory_length);
+
+	return ctl_printf("Preview the rest of that recovery:%s\n"
+					  "Or leave it unfinished, and set its values aside:\n    %s %s",
+					  advise_saved(path, options), advised_word("mv -n -- ", path),
+					  advised_word("", aside));
+}
+
+/* Decides whether a command that means another point by now continues from the file. */
+static bool
+starts_afresh(Saved *candidate, time_t saved_at, const Origin *origin, const Plan *plan)
+{
+	bool is_old = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S) - saved_at > RERUN_SECONDS_MAX;
+	/* A copy from another cluster wants the newest values.  In the own archive, those may be wrong. */
+	bool is_copy =
+		is_newest_of_archive(origin) && candidate->plan.source_cluster_id != plan->cluster_id;
+	const char *path = candidate->file.name;
+	char when[INSTANT_TEXT_SIZE];
+
+	if (!has_moved(candidate, origin, plan) || (!is_old && !is_copy))
+		return false;
+	(void) instant_format(when, (uint64_t) saved_at * 1000);
+	if (is_still_readable(candidate, origin, plan))
+	{
+		ctl_complain("Starting afresh: the same command was left unfinished at %s, and the source "
+					 "still has its values, as of revision %" PRId64,
+					 when, candidate->plan.source_revision);
+		append(&superseded, ctl_printf("%s", path));
+	}
+	else if (!is_old)
+		return false;
+	else if (is_copy)
+		ctl_complain("Warning: keeping %s, which was saved at %s, because the source no longer has "
+					 "its values\n%s",
+					 printable(path), when, finish_or_set_aside(path, &candidate->plan));
+	else
+		ctl_fail(EXIT_ERROR,
+				 "the same command was left unfinished at %s, but means another point by now, and "
+				 "the source no longer has the saved values\n%s",
+				 when, finish_or_set_aside(path, &candidate->plan));
+	return true;
+}
+
+/* Takes over the descriptor.  Returns NULL, and says why, if the run does not use the file. */
 static KeyFile *
 try_candidate(const char *path, int descriptor, time_t saved_at, const Origin *origin, Plan *plan,
 			  bool will_apply)
 {
-	int64_t age = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_S) - saved_at;
 	char when[INSTANT_TEXT_SIZE], meant[INSTANT_TEXT_SIZE];
 	const char *fault = NULL;
 	Saved candidate;
@@ -326,23 +448,37 @@ try_candidate(const char *path, int descriptor, time_t saved_at, const Origin *o
 	else if (is_other_history(&candidate, origin, plan))
 		fault = "the cluster was restored or replaced since then";
 	if (fault != NULL)
-	{
 		ctl_complain("Warning: not continuing from the saved source %s: %s", printable(path),
 					 fault);
+	if (fault != NULL || starts_afresh(&candidate, saved_at, origin, plan))
+	{
 		keyfile_close(&candidate.file);
 		return NULL;
 	}
 	(void) instant_format(when, (uint64_t) saved_at * 1000);
-	if (age > RERUN_SECONDS_MAX && has_moved(&candidate, origin, plan))
-		ctl_fail(EXIT_ERROR,
-				 "the same command was left unfinished at %s, but means another point by now: "
-				 "finish it with --resume=%s, or remove that file to start again",
-				 when, printable(path));
 	ctl_complain("Continuing from the source that was saved at %s in %s", when, printable(path));
 	if (candidate.wall_ms != origin->wall_ms)
-		ctl_complain("Its time %s applies instead.  To start again, remove the file.",
+		ctl_complain("Its time %s applies instead.  To start again, rename the file.",
 					 instant_format(meant, candidate.wall_ms));
 	return continue_from(&candidate, plan, will_apply);
+}
+
+/* Takes over the descriptor. */
+static void
+warn_of_other(const char *path, int descriptor, const Plan *plan)
+{
+	Saved other;
+
+	if (!keyfile_open_sealed(&other.file, path, descriptor) || !read_header(&other))
+		ctl_complain("Warning: the saved source %s of another recovery is corrupt",
+					 printable(path));
+	else if (other.plan.cluster_id != plan->cluster_id)
+		ctl_complain("Warning: a recovery into cluster %s is unfinished: continue it there with %s",
+					 hex_id(other.plan.cluster_id), advised_word("--resume=", path));
+	else
+		ctl_complain("Warning: another recovery is unfinished\n%s",
+					 finish_or_set_aside(path, &other.plan));
+	keyfile_close(&other.file);
 }
 
 static int
@@ -390,11 +526,12 @@ saved_find(const Origin *origin, Plan *plan, bool will_apply)
 			continue;
 		}
 		if (begins_with(name, NAME_PREFIX))
-			ctl_complain("Warning: another recovery is unfinished: continue it with --resume=%s, "
-						 "or remove that file",
-						 printable(path));
+		{
+			warn_of_other(path, descriptor, plan);
+			continue;
+		}
 		/* A run was killed while saving, and so before any write.  An empty one may not be locked yet. */
-		else if (about.st_size > 0 && file_lock_open(descriptor, true, 0) == FILE_LOCK_FREE)
+		if (about.st_size > 0 && file_lock_open(descriptor, true, 0) == FILE_LOCK_FREE)
 			(void) unlink(path);
 		close(descriptor);
 	}
@@ -402,6 +539,22 @@ saved_find(const Origin *origin, Plan *plan, bool will_apply)
 }
 
 /* ---- saving and removing ---- */
+
+static void
+remove_superseded(void)
+{
+	for (size_t i = 0; i < superseded.count; i++)
+	{
+		const char *path = superseded.items[i];
+		int descriptor = open_own(path, &(struct stat){0});
+
+		if (descriptor < 0)
+			continue;
+		if (!is_locked_by_another(descriptor, true) && unlink(path) != 0 && errno != ENOENT)
+			ctl_complain("Warning: could not remove %s: %s", printable(path), strerror(errno));
+		close(descriptor);
+	}
+}
 
 static void
 close_saved(bool is_obsolete)
@@ -453,7 +606,9 @@ saved_write(const Origin *origin, Plan *plan, KeyFile *keys)
 	*unfinished_path = '\0';
 	fresh.file.name = plan->saved_path;
 	keyfile_sync(&fresh.file);
+	kept_plan = plan;
 	remember_path(kept_path, plan->saved_path);
+	remove_superseded();
 
 	if (keys != &saved.file)
 		keyfile_close(keys);
@@ -483,7 +638,9 @@ saved_finish(const Plan *plan, bool was_applied)
 
 	*kept_path = '\0';
 	if (why != NULL)
-		ctl_complain("Warning: keeping %s, because %s: finish that recovery, or remove the file",
-					 printable(saved.file.name), why);
+		ctl_complain("Warning: keeping %s, because %s%s", printable(saved.file.name), why,
+					 plan->cluster_id != saved.plan.cluster_id
+						 ? ": finish that recovery, or remove the file"
+						 : ctl_printf("\n%s", finish_or_set_aside(saved.file.name, &saved.plan)));
 	close_saved(was_applied && why == NULL);
 }

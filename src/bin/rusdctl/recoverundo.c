@@ -115,10 +115,13 @@ undo_save(const char *path, Plan *plan)
 		write_records(&file, plan);
 	}
 	else if (!open_verified(path, &file) || !covers_plan(&file, plan))
+	{
+		plan->undo_path = NULL;
 		ctl_fail(EXIT_ERROR,
 				 "%s already exists, and does not cover this plan: keep it, and name another "
 				 "--undo-file",
-				 path);
+				 printable(path));
+	}
 	/* The run that wrote an existing file may have been killed before it got here. */
 	keyfile_sync(&file);
 	unfinished_path = NULL;

@@ -1,0 +1,37 @@
+/*
+ * advise.h
+ *	  The rusdctl commands that rusdctl itself advises.
+ *
+ * src/bin/rusdctl/advise.h
+ */
+#ifndef RUSDCTL_ADVISE_H
+#define RUSDCTL_ADVISE_H
+
+#include "ctl.h"
+#include "selection.h"
+
+/* The options that name a snapshot or an archive. */
+#define SOURCE_OPTIONS                                                                             \
+	"snapshot archive archive-remote rclone-program initial-cluster-token skip-hash-check"
+
+typedef struct Advised
+{
+	const char *command; /* such as "recover" */
+	/* Several must be all keys or all prefixes. */
+	const Selection *selections;
+	size_t selection_count;
+	/* Those options of `flags` are repeated that the user gave and `kept` names, between blanks. */
+	const Flag *flags;
+	const char *kept;
+	const char *added; /* shell syntax, or NULL */
+} Advised;
+
+/*
+ * Returns a new line with the indented command.  It connects as this run does, but has no secret:
+ * it prompts for a password, and has a placeholder for any other.
+ */
+extern const char *advised_line(Advised advised);
+/* Returns one quoted word for Advised.added.  `lead` is an option with its "=", or "". */
+extern const char *advised_word(const char *lead, const char *text);
+
+#endif /* RUSDCTL_ADVISE_H */

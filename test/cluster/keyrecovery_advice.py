@@ -1,4 +1,4 @@
-"""The commands that rusdctl history and recover advise, pasted into a shell; the times that they print; the other members [ctl-16].
+"""The commands that rusdctl history and recover advise, pasted into a shell; the times that they print; the other members [ctl-18].
 
 test/cluster/keyrecovery_advice.py
 """
@@ -132,6 +132,20 @@ def test_history_of_backups(ctl, program, tmp_path, is_remote):
             follow(ctl, store.run("history", "jobs/", "--prefix", "--since=1h"), lambda: store.selected() == MANY, DIR=tmp_path)
 
 
+def test_snapshot_from_a_pipe(store, tmp_path):
+    """A pipe cannot be read again, either by an advised command or to check a saved source."""
+    put_all(store.client, MANY.items())
+    store.delete(b"jobs/", b"jobs0")
+    store.run("snapshot", "save", tmp_path / "db")
+    piped = ["sh", "-c", 'cat "$0" | "$@"', tmp_path / "db"]
+    words = ["recover", "jobs/", "--prefix", "--deleted-after-revision=1", "--snapshot=/dev/stdin", "--apply"]
+    store.run(*words, "--undo-file", tmp_path / "db", wrapper=piped, status=1)
+    make_old(*saved_sources())
+    assert "Starting afresh" in store.run(*words, wrapper=piped).stderr and store.selected() == MANY and not saved_sources()
+    store.delete(b"jobs/", b"jobs0")
+    follow(store.ctl, store.run("history", "--all", "--snapshot=/dev/stdin", wrapper=piped), lambda: store.selected() == MANY, FILE=tmp_path / "db")
+
+
 def test_burst_at_the_compaction_revision(store, tmp_path):
     put_all(store.client, MANY.items())
     store.run("snapshot", "save", tmp_path / "db")
@@ -182,10 +196,11 @@ def test_source_ends_before_the_delete(store, tmp_path):
     follow(store.ctl, done, lambda: store.selected() == JOBS)
 
 
-def test_point_after_the_delete(store):
+@pytest.mark.parametrize("selection", [["jobs/", "--prefix"], ["jobs/"]], ids=["prefix", "key"])
+def test_point_after_the_delete(store, selection):
     put_all(store.client, MANY.items())
     revision = store.delete(b"jobs/", b"jobs0").header.revision
-    follow(store.ctl, store.run("recover", "jobs/", "--prefix", "--to-revision", revision, status=1), lambda: store.selected() == MANY)
+    follow(store.ctl, store.run("recover", *selection, "--to-revision", revision, status=1), lambda: store.selected() == MANY)
 
 
 def test_no_times(ctl, etcd):
@@ -257,10 +272,14 @@ def test_old_saved_source(store, point):
     assert not saved_sources()
 
 
-def test_discarding_a_saved_source(store):
-    fail_halfway(store, *store.lose())
+def test_setting_a_saved_source_aside(store):
+    words = store.lose()
+    saved = fail_halfway(store, *words)
+    store.compact()
     assert paste(store.ctl, commands(store.run("recover", "jobs/0", "--to-revision", store.revision()))[-1]).returncode == 0
     assert not saved_sources()
+    store.recover("--resume", saved.with_name("set-aside." + saved.name), "--apply")
+    assert store.selected() == JOBS
 
 
 def test_job_that_copies_an_archive(store, program, tmp_path):

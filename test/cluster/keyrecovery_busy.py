@@ -26,7 +26,7 @@ import pytest
 import txns
 from cluster import Cluster
 from keyrecovery import Store
-from node import PATIENCE, Client, change_members, wait_until
+from node import PATIENCE, change_members, wait_until
 from restoring import put_all
 
 pytestmark = pytest.mark.slow

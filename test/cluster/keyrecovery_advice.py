@@ -13,6 +13,7 @@ import time
 import grpc
 import pytest
 
+import txns
 from cluster import Cluster
 from keyhistory import add_backup, history, revisions_in
 from keyrecovery import JOBS, USAGE, Store, archiving, saved_sources
@@ -99,6 +100,22 @@ def test_burst_among_more_routine_deletes(store, tmp_path):
     done = store.run("history", *words)
     assert len(done.stdout.splitlines()) == 1 + 40 + 1 + 5 and "120 keys were deleted from revision 3 to 241, at a steady rate" in done.stderr
     follow(store.ctl, done, lambda: store.selected() == MANY)
+
+
+@pytest.mark.long
+@pytest.mark.busy
+def test_json_keeps_the_largest_burst(store):
+    def deleted(count):
+        """Returns the operations of a burst, and of single deletes from which it stands out."""
+        puts = [txns.put(store.client, b"jobs/%d" % i) for i in range(count + 2)]
+        return [puts, *([txns.deletion(store.client, b"jobs/%d" % i, b"")] for i in range(2)), [txns.deletion(store.client, b"jobs/", b"jobs0")]]
+    # Bursts of similar size would merge.
+    for count in [120, *[20, 60] * 501]:
+        for operations in deleted(count):
+            store.client.call("KV/Txn", txns.transaction(store.client, operations))
+    store.run("snapshot", "save", store.node.directory + "/db")
+    bursts = history(store, "--all", "--deletes-only", "--snapshot", store.node.directory + "/db")["bursts"]
+    assert len(bursts) == 1000 and bursts[0]["keys"] == 120
 
 
 @pytest.mark.busy

@@ -166,15 +166,18 @@ print_json_change(const History *history, const KeyChange *change)
 	putchar('}');
 }
 
-/* The largest burst displaces the oldest one that is kept. */
+/* A largest burst that has left the ring displaces the oldest one in it. */
 static const Burst *
 kept_burst(const History *history, uint64_t number, bool is_oldest)
 {
-	const Burst *burst = &history->bursts[number % BURSTS_KEPT], *largest = history->largest;
+	const Burst *burst = &history->bursts[number % BURSTS_KEPT], *dropped = NULL;
 
-	for (const Burst *other = largest; other < history->largest + BURST_KIND_COUNT; other++)
-		largest = other->keys > largest->keys ? other : largest;
-	return is_oldest && largest->first_revision < burst->first_revision ? largest : burst;
+	for (const Burst *other = history->largest; other < history->largest + BURST_KIND_COUNT;
+		 other++)
+		if (other->first_revision < burst->first_revision &&
+			other->keys > (dropped != NULL ? dropped->keys : 0))
+			dropped = other;
+	return is_oldest && dropped != NULL ? dropped : burst;
 }
 
 static void

@@ -6,10 +6,12 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
 
+from certs import Authority
 from node import PATIENCE, Client, Node, free_ports, wait_until
 
 pytestmark = pytest.mark.slow
@@ -162,3 +164,72 @@ def test_secrets_are_hidden(program, tmp_path, ports, archive):
     found = settings(checked)
     assert "hunter2" not in checked.stdout + checked.stderr
     assert found["discovery-password"] == ("(not shown)", "variable ETCD_DISCOVERY_PASSWORD") and found["root-password"][0] == "(not shown)"
+
+
+def test_warns_of_what_a_reload_rejects(program, directory, authority):
+    def text_of(*paths):
+        return "".join(pathlib.Path(path).read_text() for path in paths)
+
+    def install(text):
+        pathlib.Path(directory, "new").write_text(text)
+        os.rename(pathlib.Path(directory, "new"), pair)
+
+    def reloads():
+        return [line for line in node.log() if '"for":"peers"' in line and re.search("not reload TLS files|reloaded TLS files", line)]
+
+    good, revoked = text_of(*authority.issue("good", ip="127.0.0.1")), authority.issue("revoked", ip="127.0.0.1")
+    renewals = {"good": text_of(*authority.issue("renewed", ip="127.0.0.1")), "revoked": text_of(*revoked), "truncated": good[:200],
+                "other CA": text_of(*Authority(directory, "other").issue("stranger", ip="127.0.0.1")),
+                "malformed block": good + "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+                "other host": text_of(*authority.issue("moved", ip="127.0.0.2")),
+                "server only": text_of(*authority.issue("server", ip="127.0.0.1", use="serverAuth")),
+                "client only": text_of(*authority.issue("client", ip="127.0.0.1", use="clientAuth")),
+                "expired": text_of(*authority.issue("old", ip="127.0.0.1", seconds=-60)),
+                "not yet valid": text_of(*authority.issue("early", ip="127.0.0.1", seconds=2 * 86400))}
+    pair, (client, peer) = os.path.join(directory, "pair.pem"), free_ports(2)
+    url = "https://127.0.0.1:%d" % peer
+    install(good)
+    flags = ["--listen-peer-urls=" + url, "--initial-advertise-peer-urls=" + url, "--peer-cert-file=" + pair, "--peer-key-file=" + pair,
+             "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth", "--peer-crl-file=" + authority.revoke(revoked[0])]
+    for kind, text in renewals.items():
+        install(good)
+        with PlainNode(program, flags, ports=(client, peer)) as node:
+            install(text)
+            node.process.send_signal(signal.SIGHUP)
+            is_rejected = "could not" in wait_until(reloads, "the reload")[0]
+            complaints = [line for line in check_config(node.argv()).stderr.splitlines() if '"for":' in line and "expires soon" not in line]
+            assert is_rejected == bool(complaints) == (kind != "good"), (kind, reloads(), complaints)
+
+
+# Stands in for systemd, which check-packages has.  It knows the options that the unit's environment needs.
+SYSTEMD_RUN = """#!/bin/bash
+while [[ $1 = -* ]]; do
+    case $1 in -p) property=$2; shift;; --wait | --pipe) property=;; *) exit 64;; esac
+    shift
+    case $property in
+        Environment=*) export "${property#*=}";;
+        EnvironmentFile=*) file=$ROOT${property#*=};;
+        WorkingDirectory=*) cd "$ROOT${property#*=}" || exit;;
+    esac
+done
+while read -r line; do [[ $line = [A-Z]* ]] && export "$line"; done <"$file"
+exec "$@"
+"""
+
+
+def test_packaged_service_as_in_the_manual(program, tmp_path):
+    command = re.search(r"^    (systemd-run (?:.*\\\n)*.*--check-config)$", pathlib.Path("doc/production.md").read_text(), re.M)[1]
+    unit = pathlib.Path("contrib/systemd/rusd.service").read_text().replace("EnvironmentFile=-", "EnvironmentFile=")
+    assert set(re.findall(r"-p (\S+)", command)) == set(re.findall(r"^(?:User|WorkingDirectory|Environment\w*)=.*", unit, re.M))
+    for name in "etc/default", "var/lib/rusd":
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "rusd").symlink_to(os.path.abspath(program))
+    (tmp_path / "systemd-run").write_text(SYSTEMD_RUN)
+    (tmp_path / "systemd-run").chmod(0o700)
+
+    def run(line):
+        (tmp_path / "etc/default/rusd").write_text(pathlib.Path("debian/rusd.default").read_text() + "RUSD_DATA_DIR=data\n" + line + "\n")
+        return subprocess.run(["bash", "-c", command], env={"PATH": "%s:%s" % (tmp_path, os.environ["PATH"]), "ROOT": str(tmp_path)},
+                              capture_output=True, text=True, timeout=PATIENCE)
+    assert settings(run("RUSD_NAME=n1"))["name"] == ("n1", "variable RUSD_NAME")
+    assert run("RUSD_ELECTION_TIMEOUT=100").returncode == 1

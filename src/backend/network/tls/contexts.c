@@ -492,7 +492,22 @@ find_renewal_defect(const Side *side, TlsContext *next)
 		count = config_urls(config.initial_advertise_peer_urls, urls, URLS_MAX);
 	for (int i = 0; i < count; i++)
 		hosts[i] = config_url_host(&urls[i]);
-	return tls_renewal_defect(side->context, next, usage, hosts);
+	return side->context == NULL ? tls_certificate_defect(next, usage, hosts)
+								 : tls_renewal_defect(side->context, next, usage, hosts);
+}
+
+/* Other members may trust other CAs or dial other names, so this is no error. */
+static void
+warn_of_defect(const Side *side, TlsContext *context)
+{
+	const char *defect = find_renewal_defect(side, context);
+
+	/* Nobody verifies the certificate of --peer-auto-tls. */
+	if (defect != NULL && (side == &sides[TLS_CLIENTS] || !sides[TLS_TO_PEERS].options.skip_verify))
+		log_warn(
+			"a reload would reject this certificate, and after a restart others may reject it too",
+			LOG_TEXT("for", side->name), LOG_TEXT("cert", side->options.cert_file),
+			LOG_TEXT("error", defect));
 }
 
 /* [tls-10] Returns false if `next` must not be used. */
@@ -538,6 +553,8 @@ read_side(Side *side, bool is_retry, TlsReload *reload)
 		if (!is_usable)
 			log_error("could not set up TLS", LOG_TEXT("for", side->name),
 					  LOG_TEXT("error", reload->error));
+		else if (writes_nothing)
+			warn_of_defect(side, next);
 		return next;
 	}
 	side->failed_parts = reload->failed_parts;

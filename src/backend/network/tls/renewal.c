@@ -14,6 +14,11 @@
 #include "base/port/clock.h"
 #include "tls_int.h"
 
+#define OUT_OF_DATE "certificate has expired or is not yet valid"
+#define NAMES_NO_HOST "certificate names no host of --initial-advertise-peer-urls"
+
+static const uint32_t usages[] = {XKU_SSL_SERVER, XKU_SSL_CLIENT};
+
 static bool
 is_in_date(const X509 *certificate, time_t now)
 {
@@ -63,7 +68,6 @@ const char *
 tls_renewal_defect(const TlsContext *current, TlsContext *next, uint32_t usage,
 				   const char *const *hosts)
 {
-	static const uint32_t usages[] = {XKU_SSL_SERVER, XKU_SSL_CLIENT};
 	time_t now = (time_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
 
 	if (current->certificate == NULL || current->is_secret ||
@@ -84,10 +88,30 @@ tls_renewal_defect(const TlsContext *current, TlsContext *next, uint32_t usage,
 			return NULL;
 	}
 	if (!is_in_date(next->certificate, now))
-		return "certificate has expired or is not yet valid";
+		return OUT_OF_DATE;
 	if (names_any_host(current->certificate, hosts) && !names_any_host(next->certificate, hosts))
-		return "certificate names no host of --initial-advertise-peer-urls";
+		return NAMES_NO_HOST;
 	return NULL;
+}
+
+const char *
+tls_certificate_defect(TlsContext *context, uint32_t usage, const char *const *hosts)
+{
+	time_t now = (time_t) (clock_os.wall_ns(&clock_os) / NS_PER_S);
+
+	if (context->certificate == NULL || context->is_secret)
+		return NULL;
+	for (size_t i = 0; context->demands && i < lengthof(usages); i++)
+	{
+		int result =
+			(usage & usages[i]) != 0 ? verify_own(context, context, usages[i], now) : X509_V_OK;
+
+		if (result != X509_V_OK)
+			return X509_verify_cert_error_string(result);
+	}
+	if (!is_in_date(context->certificate, now))
+		return OUT_OF_DATE;
+	return *hosts != NULL && !names_any_host(context->certificate, hosts) ? NAMES_NO_HOST : NULL;
 }
 
 Status

@@ -175,6 +175,9 @@ extern int tls_verify(X509_STORE_CTX *store_context, void *arg);
  */
 extern const char *tls_renewal_defect(const TlsContext *current, TlsContext *next, uint32_t usage,
 									  const char *const *hosts);
+/* The same without a current certificate: why a reload may reject that of `context`, or NULL. */
+extern const char *tls_certificate_defect(TlsContext *context, uint32_t usage,
+										  const char *const *hosts);
 /* Gives `next`, which has made no handshake, the certificate and key of `current`. */
 must_check extern Status tls_renewal_undo(const TlsContext *current, TlsContext *next);
 

@@ -158,7 +158,7 @@ def test_cluster_with_data_gets_the_same_flags(site):
     revision = original.save(b"key-original")
     original.lose_all()
     original.launch(original.seed)
-    waits(original.seed, "%s (revision %d, " % (original.histories()[0].name, revision))
+    waits(original.seed, "%s` (revision %d, " % (original.histories()[0].name, revision))
     assert "several histories are current" in original.offline("restore", "--data-dir=%s" % (original.top / "restored")).stderr
     choose(original, original.histories()[0])
     original.settle()
@@ -451,7 +451,7 @@ def test_successor_with_another_token(site):
     pods.launch(pods.seed)
     first, second = pods.histories()
     moved = second.with_name(second.name[:8] + first.name[8:-16] + second.name[-16:])
-    waits(pods.seed, moved.name + " to move it")
+    waits(pods.seed, moved.name + "` to move it")
     choose(pods, moved)
     pods.settle()
     assert pods.state()[0] == [b"key-early", b"key-later"]

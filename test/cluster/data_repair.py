@@ -317,5 +317,5 @@ def test_single_member(program: str) -> None:
         os.truncate(data_file(node), 4096)
         node.launch()
         check(node.wait() != 0, "a single member runs without its data")
-        check(node.logged("rusdctl verify and rusdctl salvage"), "the server log does not name the tools")
+        check(node.logged("rusdctl verify") and node.logged("rusdctl salvage"), "the server log does not name the tools")
         check(os.path.getsize(data_file(node)) == 4096, "the data file was changed")

@@ -66,6 +66,26 @@
     new: |
       os.utime(saved, (earlier, earlier))
           store.compact()
+  - suite: test/cluster/data_repair.py
+    test: test_single_member
+    reworded: the advice has complete commands
+    old: node.logged("rusdctl verify and rusdctl salvage")
+    new: node.logged("rusdctl verify") and node.logged("rusdctl salvage")
+  - suite: test/cluster/archive_owner.py
+    test: test_successor_with_another_token
+    reworded: the directory is part of a complete command
+    old: '" to move it"'
+    new: '"` to move it"'
+  - suite: test/cluster/archive_owner.py
+    test: test_cluster_with_data_gets_the_same_flags
+    reworded: the directory is part of a complete command
+    old: '"%s (revision %d, "'
+    new: '"%s` (revision %d, "'
+  - suite: test/regress/regress.py
+    file: test/regress/expected/check.out
+    reworded: the advised command quotes the prefix, and repeats the connection options
+    old: "'rusdctl del --prefix /etcdctl-check-perf/'"
+    new: "`rusdctl del --prefix -- /etcdctl-check-perf/`"
 
 ea38ccd:
   - suite: test/cluster/keyrecovery.py

@@ -75,14 +75,19 @@ add_text_option(ShellCommand *command, const Flag *flag)
 					   strcmp(flag->name, "endpoints") == 0 ? without_userinfo(text) : text);
 }
 
-static void
-add_options(ShellCommand *command, const Flag *flags, const char *kept)
+static bool
+is_named(const char *names, const Flag *flag)
 {
-	const char *padded = ctl_printf(" %s ", kept);
+	return strstr(ctl_printf(" %s ", names), ctl_printf(" %s ", flag->name)) != NULL;
+}
 
+static void
+add_options(ShellCommand *command, const Flag *flags, const char *kept, const char *omitted)
+{
 	for (const Flag *flag = flags; flag->name != NULL; flag++)
 	{
-		if (flag->count == 0 || strstr(padded, ctl_printf(" %s ", flag->name)) == NULL)
+		if (flag->count == 0 || (kept != NULL && !is_named(kept, flag)) ||
+			(omitted != NULL && is_named(omitted, flag)))
 			continue;
 		if (flag->kind == FLAG_BOOL)
 			shell_add(command, "--%s%s", flag->name, *(bool *) flag->value ? "" : "=false");
@@ -135,13 +140,14 @@ selection_words(const Advised *advised, const char **option)
 }
 
 const char *
-advised_line(Advised advised)
+advised_text(Advised advised)
 {
 	const char *option = NULL;
 	List words = selection_words(&advised, &option);
 	ShellCommand command = shell_command(buffer, sizeof(buffer));
 	bool resembles_option = false;
 
+	command.is_for_log = advised.is_for_log;
 	for (size_t i = 0; i < words.count; i++)
 		resembles_option |= *(const char *) words.items[i] == '-';
 	shell_add(&command, "%s %s", ctl.name, advised.command);
@@ -149,16 +155,22 @@ advised_line(Advised advised)
 		shell_add_text(&command, "", words.items[i]);
 	if (option != NULL)
 		shell_add(&command, "%s", option);
-	add_options(&command, global_flags, CONNECTION_OPTIONS);
+	add_options(&command, global_flags, CONNECTION_OPTIONS, advised.omitted);
 	if (advised.flags != NULL)
-		add_options(&command, advised.flags, advised.kept);
+		add_options(&command, advised.flags, advised.kept, advised.omitted);
 	if (advised.added != NULL && *advised.added != '\0')
 		shell_add(&command, "%s", advised.added + strspn(advised.added, " "));
 	if (resembles_option)
 		shell_add(&command, "--");
 	for (size_t i = 0; i < words.count && resembles_option; i++)
 		shell_add_text(&command, "", words.items[i]);
-	return ctl_printf("\n    %s", shell_text(&command));
+	return ctl_printf("%s", shell_text(&command));
+}
+
+const char *
+advised_line(Advised advised)
+{
+	return ctl_printf("\n    %s", advised_text(advised));
 }
 
 const char *

@@ -20,10 +20,13 @@ typedef struct Advised
 	/* Several must be all keys or all prefixes. */
 	const Selection *selections;
 	size_t selection_count;
-	/* Those options of `flags` are repeated that the user gave and `kept` names, between blanks. */
+	/* Those options of `flags` are repeated that the user gave and `kept` names, between blanks;
+NULL keeps all. */
 	const Flag *flags;
 	const char *kept;
-	const char *added; /* shell syntax, or NULL */
+	const char *added;   /* shell syntax, or NULL */
+	const char *omitted; /* options that are not repeated after all, or NULL */
+	bool is_for_log;
 } Advised;
 
 /*
@@ -31,6 +34,8 @@ typedef struct Advised
  * it prompts for a password, and has a placeholder for any other.
  */
 extern const char *advised_line(Advised advised);
+/* Returns the same command alone. */
+extern const char *advised_text(Advised advised);
 /* Returns one quoted word for Advised.added.  `lead` is an option with its "=", or "". */
 extern const char *advised_word(const char *lead, const char *text);
 

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "c.h"
 #include "ctl.h"
 
@@ -368,9 +369,10 @@ check_begin(int argc, const char *name)
 	any.limit = 1;
 	any.keys_only = true;
 	if (((const Etcdserverpb__RangeResponse *) ctl_call(&range_method, &any.base))->n_kvs > 0)
-		ctl_fail(EXIT_INVALID_INPUT,
-				 "prefix %s has keys. Delete with 'rusdctl del --prefix %s' first",
-				 quoted(prefix, strlen(prefix)), prefix);
+		ctl_fail(EXIT_INVALID_INPUT, "prefix %s has keys. Delete with `%s` first",
+				 quoted(prefix, strlen(prefix)),
+				 advised_text((Advised){"del", .added = advised_word("--prefix -- ", prefix),
+										.omitted = "command-timeout dial-timeout"}));
 	return (int) i % 4;
 }
 

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "follow.h"
 
 /*
@@ -587,6 +588,35 @@ disarm(const char **why)
 	return reply != NULL && reply->header->cluster_id == target.source_id;
 }
 
+/* The old cluster has its own endpoints, and may have its own TLS files. */
+static const char *
+advised_disarm(void)
+{
+	const struct
+	{
+		const char *name, *variable, *value;
+	} own[] = {{"endpoints", "ETCDCTL_ENDPOINTS", cutover.from},
+			   {"cacert", "ETCDCTL_CACERT", options.cacert},
+			   {"cert", "ETCDCTL_CERT", options.cert},
+			   {"key", "ETCDCTL_KEY", options.key}};
+	Advised disarming = {"alarm disarm", .added = "",
+						 .omitted = "discovery-srv discovery-srv-name"};
+	const char *unset = "";
+
+	for (size_t i = 0; i < lengthof(own); i++)
+	{
+		if (*own[i].value == '\0')
+			continue;
+		disarming.added = ctl_printf("%s %s", disarming.added,
+									 advised_word(ctl_printf("--%s=", own[i].name), own[i].value));
+		disarming.omitted = ctl_printf("%s %s", disarming.omitted, own[i].name);
+		/* As in etcdctl, the option would conflict with the variable. */
+		if (getenv(own[i].variable) != NULL)
+			unset = ctl_printf("%s%s= ", unset, own[i].variable);
+	}
+	return ctl_printf("%s%s", unset, advised_text(disarming));
+}
+
 /*
  * At exit without a completed switch, disarms our alarm and prints what to do next.  The alarm
  * stays if the old members may be stopping or the new cluster may have been promoted.
@@ -603,26 +633,25 @@ switch_abort(void)
 			"The old cluster %s, and it is not known whether the new cluster serves clients.  Read "
 			"a key from the new cluster.  If the error is \"this cluster follows another one\", %s",
 			cutover.source_is_down ? "is stopped" : "rejects writes",
-			cutover.source_is_down
-				? "the new cluster has all data, so run: rusdctl follow --switch --lost"
-				: "run this command again; otherwise stop the old cluster");
+			cutover.source_is_down ? ctl_printf("the new cluster has all data, so run `%s`",
+												advised_text((Advised){"follow --switch --lost"}))
+								   : "run this command again; otherwise stop the old cluster");
 	else if (cutover.is_stopping)
 		ctl_complain("The switch was not made, and the old cluster rejects writes because its "
 					 "members may be stopped at any moment.  The new one has all data.  To "
-					 "continue, run this command again or, if all old members are down: rusdctl "
-					 "follow --switch --lost.  To roll back, make sure that nothing will stop the "
-					 "old members, and run: rusdctl --endpoints %s alarm disarm",
-					 cutover.from);
+					 "continue, run this command again or, if all old members are down, `%s`.  To "
+					 "roll back, make sure that nothing will stop the "
+					 "old members, and run `%s`",
+					 advised_text((Advised){"follow --switch --lost"}), advised_disarm());
 	else if (cutover.alarm_requested && !disarm(&why))
 		ctl_complain(
 			"The switch was not made.  The alarm could not be disarmed (%s), so the old cluster "
-			"rejects writes.  Once its members are up, run: rusdctl --endpoints %s alarm disarm",
-			why, cutover.from);
+			"rejects writes.  Once its members are up, run `%s`",
+			why, advised_disarm());
 	else if (cutover.has_other_alarm)
 		ctl_complain("The switch was not made.  The old cluster rejects writes because of an alarm "
-					 "from another switch.  If no other switch is in progress, run: rusdctl "
-					 "--endpoints %s alarm disarm",
-					 cutover.from);
+					 "from another switch.  If no other switch is in progress, run `%s`",
+					 advised_disarm());
 	else
 		ctl_complain("The switch was not made: the old cluster remains in service");
 }

@@ -12,6 +12,7 @@
 
 #include <poll.h>
 
+#include "advise.h"
 #include "follow.h"
 
 /* A zero byte is the lowest key.  As a range end, it means an open range. */
@@ -43,10 +44,11 @@ source_refuse(const char *finding)
 	ctl_fail(EXIT_ERROR,
 			 "the old cluster %s.  It is at revision %" PRId64 " (%s).  The new cluster is intact "
 			 "at revision %" PRId64 ", and may have the only copy of some writes.  Check --from.  "
-			 "To keep the new cluster's data, stop the old cluster and run: rusdctl follow "
-			 "--switch --lost.  To copy the old cluster again, stop all new members, run rusdctl "
-			 "set-aside on each, which keeps its data, and start them again",
-			 finding, source.revision, source.endpoint, target.revision);
+			 "To keep the new cluster's data, stop the old cluster and run `%s`.  To copy the old "
+			 "cluster again, stop all new members, run `rusdctl set-aside --data-dir=DATA_DIR` on "
+			 "each, which keeps its data, and start them again",
+			 finding, source.revision, source.endpoint, target.revision,
+			 advised_text((Advised){"follow --switch --lost"}));
 }
 
 void

@@ -7,6 +7,7 @@
 #include "rusd_fe.h"
 
 #include "admin.pb-c.h"
+#include "advise.h"
 #include "base/format/entry.h"
 #include "ctl.h"
 
@@ -328,9 +329,9 @@ add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
 		ctl_fail(status,
 				 "the witness was added but not promoted: %s\n"
 				 "It needs at least two voters, and all must be able to update its record.\n"
-				 "Check \"rusdctl endpoint status --cluster -w table\", then run \"rusdctl member "
-				 "promote %" PRIx64 "\"",
-				 error, promotion.id);
+				 "Check `%s`, then run `%s`",
+				 error, advised_text((Advised){"endpoint status --cluster -w table"}),
+				 advised_text((Advised){ctl_printf("member promote %" PRIx64, promotion.id)}));
 	member_print_change(&reply->base, reply->header, reply->members, reply->n_members, promotion.id,
 						"added as voting witness to");
 	return 0;
@@ -366,7 +367,8 @@ run_add(int argc, char **argv)
 						: reply->member->islearner ? "added as learner to"
 												   : "added to");
 	if (ctl.format == OUTPUT_SIMPLE && as_witness)
-		printf("\nIt votes after\n    rusdctl member promote %" PRIx64 "\n", reply->member->id);
+		printf("\nIt votes after\n    %s\n",
+			   advised_text((Advised){ctl_printf("member promote %" PRIx64, reply->member->id)}));
 	else if (ctl.format == OUTPUT_SIMPLE)
 		print_environment(reply, argv[0]);
 	return 0;

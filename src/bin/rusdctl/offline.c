@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "backup/restore/commands.h"
 #include "backup/takeover/takeover.h"
 #include "base/port/filelock.h"
@@ -256,7 +257,9 @@ export_start(const char *directory, int file, int reading_end)
 	pid_t child;
 
 	if (data_is_etcd(directory))
-		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use rusdctl import", directory);
+		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use `%s`", directory,
+				 advised_text((Advised){"import --data-dir=NEW_DIR",
+										.added = advised_word("--from-data-dir=", directory)}));
 	data_check_stopped(directory);
 	fflush(stdout);
 	/* An inherited SIG_IGN would discard the exit status. */
@@ -716,9 +719,11 @@ run_undo_takeover(int argc, char **argv)
 		may_have_writes())
 		ctl_fail(EXIT_ERROR,
 				 "%s: rusd may have acknowledged writes since the takeover: to keep them, use "
-				 "rusdctl snapshot save and etcdutl snapshot restore; to lose them, add "
-				 "--discard-writes",
-				 data_dir);
+				 "`%s` and `etcdutl snapshot restore NEW_FILE --data-dir=NEW_DIR`; to lose them, "
+				 "add --discard-writes",
+				 data_dir,
+				 advised_text((Advised){"snapshot save NEW_FILE",
+										.added = advised_word("--data-dir=", data_dir)}));
 	offline_begin_member("undo-takeover", "info", data_dir, wal_dir);
 	return takeover_undo() ? 0 : EXIT_ERROR;
 }

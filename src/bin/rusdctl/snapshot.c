@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "backup/restore/commands.h"
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
@@ -511,6 +512,16 @@ checked_snapshot(const char *path)
 	return path;
 }
 
+/* For Archive.command. */
+static const char *
+repeated_command(const char *words, const Flag *flags, const char *file)
+{
+	return advised_text(
+		(Advised){words, .flags = flags, .added = file != NULL ? advised_word("", file) : NULL,
+				  .omitted = "archive archive-remote rclone-program to-revision to-time",
+				  .is_for_log = true});
+}
+
 static int
 run_restore(int argc, char **argv)
 {
@@ -533,7 +544,11 @@ run_restore(int argc, char **argv)
 	source = archive_source(argc > 0 ? checked_snapshot(argv[0]) : NULL, archive, target, false);
 	source.name = source.path != NULL ? snapshot_name(source.path) : NULL;
 	if (source.archive != NULL)
+	{
 		source.archive->skips_digest = skip_hash_check;
+		source.archive->command =
+			repeated_command("snapshot restore", restore_flags, argc > 0 ? argv[0] : NULL);
+	}
 	return make_directory(&source);
 }
 
@@ -565,6 +580,7 @@ run_rehearse(int argc, char **argv)
 				 "snapshot rehearse needs --archive-remote or --archive, and no arguments");
 	source.archive = archive_prepare(archive, data_dir != NULL ? data_dir : scratch_directory(),
 									 rehearsed_token, recovery_target(), PURPOSE_REHEARSAL);
+	source.archive->command = repeated_command("snapshot rehearse", rehearse_flags, NULL);
 	source.check = rehearsal_check(archive_wait, option_count(rehearse_flags, "archive-wait") > 0);
 	data_dir = ctl_printf("%s/restored", source.archive->scratch);
 	/* A restore refuses the ID of the archived cluster. */

@@ -6,6 +6,7 @@
  */
 #include "rusd_fe.h"
 
+#include "advise.h"
 #include "backup/catalog/summary.h"
 #include "base/port/scratch.h"
 #include "ctl.h"
@@ -117,7 +118,8 @@ print_history(const Summary *summary, bool is_first)
 	}
 	puts(summary_format(summary, "\n    ", ctl_alloc(size), size));
 	if (summary->has_unread_parts)
-		puts("    not all WAL parts were read: use --verify-wal");
+		printf("    not all WAL parts were read: run `%s`\n",
+			   advised_text((Advised){"snapshot list --verify-wal", .flags = snapshot_list_flags}));
 }
 
 /* Returns the exit status. */

@@ -107,7 +107,7 @@ void
 __wrap_log_write(LogLevel level, const char *file, int line, const char *message,
 				 const LogField *fields, int count)
 {
-	const char *directory = "", *error = "";
+	const char *directory = "", *error = "", *command = NULL;
 
 	(void) level;
 	(void) file;
@@ -118,11 +118,12 @@ __wrap_log_write(LogLevel level, const char *file, int line, const char *message
 	{
 		directory = strcmp(fields[i].name, "directory") == 0 ? fields[i].text : directory;
 		error = strcmp(fields[i].name, "error") == 0 ? fields[i].text : error;
+		command = strcmp(fields[i].name, "keep-this-command") == 0 ? fields[i].text : command;
 	}
 	trace("logs: %.70s %s %.70s", message, directory, error);
-	if (world.task != NULL &&
-		(strstr(message, "snapshot choose") != NULL || strstr(error, "snapshot choose") != NULL))
-		(void) snprintf(world.task->member->site->advice, CATALOG_NAME_BYTES, "%s", directory);
+	if (world.task != NULL && command != NULL)
+		(void) snprintf(world.task->member->site->advice, CATALOG_NAME_BYTES, "%s",
+						strrchr(command, ' ') + 1);
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 

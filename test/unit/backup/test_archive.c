@@ -380,7 +380,9 @@ a_time_that_came_twice_is_refused(void **state)
 		assert_string_equal(end_for(9999), "5");
 		assert_string_equal(end_for(19999),
 							": the target time is ambiguous because of clock skew, first at "
-							"revision 150 and last at revision 350: use --to-revision");
+							"revision 150 and last at revision 350: to give up the writes in "
+							"between, use --to-revision 150 instead of --to-time; to keep them, "
+							"use --to-revision 350 instead of --to-time");
 		assert_non_null(strstr(end_for(10000), "at revision 100 and last at revision 300:"));
 		assert_non_null(strstr(end_for(24999), "at revision 200 and last at revision 400:"));
 		assert_string_equal(end_for(25000), "45");
@@ -490,7 +492,7 @@ writes_without_times_make_a_time_ambiguous(void **state)
 	(void) state;
 	put_part(part_make_behind(CLUSTER, 1, 30, 13, 0), 1, 30, 0);
 	assert_string_equal(end_for(11000), "10");
-	assert_non_null(strstr(end_for(11001), "with a revision from 100 to 150"));
+	assert_non_null(strstr(end_for(11001), "at a revision from 100 to 150"));
 	assert_string_equal(end_for(19999), "15");
 }
 

@@ -55,6 +55,19 @@ every_byte_passes_through_bash(void **state)
 	assert_arrives("bash", "\0011'$(echo x)'");
 }
 
+/* Pasted from a JSON log line, the word is wrong, but it is still one word of text. */
+static void
+a_quote_in_a_logged_word_cannot_end_it(void **state)
+{
+	char buffer[64];
+	ShellCommand command = shell_command(buffer, sizeof(buffer));
+
+	(void) state;
+	command.is_for_log = true;
+	shell_add_text(&command, "", "it's $(x)");
+	assert_string_equal(shell_text(&command), "$'it\\047s $(x)'");
+}
+
 static void
 plain_words_get_no_quotes(void **state)
 {
@@ -89,6 +102,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(printable_words_pass_through_any_shell),
 		cmocka_unit_test(every_byte_passes_through_bash),
+		cmocka_unit_test(a_quote_in_a_logged_word_cannot_end_it),
 		cmocka_unit_test(plain_words_get_no_quotes),
 		cmocka_unit_test(an_incomplete_command_becomes_a_comment),
 	};

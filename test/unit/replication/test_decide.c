@@ -80,6 +80,7 @@ pick_empty_member(StartFacts *f)
 	f->forbids = pick(2);
 	f->restores = is_auto && pick(2);
 	f->has_target = f->restores && pick(2);
+	f->has_recovery_target = f->has_target && pick(2);
 	f->is_removed = is_auto && pick(2);
 	f->is_seed = !f->is_removed && pick(2);
 	f->has_unnamed_sign = pick(2);
@@ -231,6 +232,8 @@ follow_force_advice(StartFacts *f, StartDecision d)
 	else if (d.reason == REASON_FORCE_BEHIND || d.reason == REASON_FORCE_TIE ||
 			 d.reason == REASON_NO_LEADER || d.reason == REASON_NOT_COMPARED)
 	{
+		/* Forcing would cancel a recovery. */
+		REQUIRE(!f->has_recovery_target);
 		/* The named member must accept the command. */
 		f->mode = MODE_FORCE;
 		f->own = d.peer;
@@ -238,6 +241,8 @@ follow_force_advice(StartFacts *f, StartDecision d)
 		f->is_removed = false;
 		REQUIRE(start_decide(f).action == START_FORCE);
 	}
+	else if (d.reason == REASON_TARGET_BLOCKED)
+		f->peers[d.peer].state = PEER_EMPTY;
 	else if (d.reason == REASON_FORCE_ARCHIVE || d.reason == REASON_ARCHIVE_NEWEST)
 	{
 		REQUIRE(!covers_archive(f, &f->peers[start_newest(f)]));
@@ -348,7 +353,7 @@ all_decisions_are_safe_and_lead_to_a_start(void **state)
 
 	(void) state;
 	for (int i = 0; i < REASON_COUNT; i++)
-		advises_bootstrap[i] = strstr(advice[i], "rusdctl bootstrap") != NULL;
+		advises_bootstrap[i] = strstr(advice[i], "<bootstrap>") != NULL;
 	do
 	{
 		memset(&f, 0, offsetof(StartFacts, peers) + MEMBERS * sizeof(PeerFacts));
@@ -368,6 +373,18 @@ all_decisions_are_safe_and_lead_to_a_start(void **state)
 			fail_msg("reason %d is never given", i);
 }
 
+/* A program's name begins a command in backquotes, and no placeholder for a command is left. */
+static void
+assert_has_advice(const char *text, const char *pattern)
+{
+	const char *last = strrchr(pattern, '>');
+
+	assert_non_null(strstr(text, last != NULL ? last + 1 : pattern));
+	assert_null(strstr(text, "`<"));
+	for (const char *at = text; (at = strstr(at, "rusdctl ")) != NULL; at++)
+		assert_int_equal(at[-1], '`');
+}
+
 static void
 messages_keep_their_advice_and_row(void **state)
 {
@@ -378,7 +395,7 @@ messages_keep_their_advice_and_row(void **state)
 	for (StartReason reason = 0; reason < REASON_COUNT; reason++)
 	{
 		start_explain(reason, "<member>", "<seed>", "<detail>", text);
-		assert_non_null(strstr(text, advice[reason]));
+		assert_has_advice(text, advice[reason]);
 		assert_null(strstr(text, "delete"));
 		start_explain(reason, name, name, name, text);
 		assert_non_null(strstr(text, " (doc/reference/starting.md#"));

@@ -19,6 +19,7 @@
 #include "base/ipc/condition.h"
 #include "base/ipc/process.h"
 #include "base/ipc/root.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "storage/pagecache/page.h"
@@ -85,5 +86,6 @@ root_password_watch(void)
 	else if (condition_raise(my_area, CONDITION_ROOT_PASSWORD_MISMATCH, CONDITION_NO_DETAIL))
 		log_warn("--root-password-file does not hold root's password, which remains valid: run "
 				 "\"rusdctl user passwd root\", or correct the file",
+				 LOG_ONLINE("passwd", "user passwd root"),
 				 LOG_TEXT("path", config.root_password_file), LOG_TEXT("error", error));
 }

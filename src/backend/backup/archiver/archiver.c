@@ -20,6 +20,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/root.h"
 #include "base/port/sharedmap.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -287,12 +288,18 @@ run_lanes(void)
 
 /* Returns true if this has raised the condition. */
 static bool
-set_condition(Condition condition, bool is_active)
+set_condition_for(Condition condition, bool is_active, uint64_t cause)
 {
 	if (is_active)
-		return condition_raise(my_area, condition, CONDITION_NO_DETAIL);
+		return condition_raise(my_area, condition, cause);
 	(void) condition_clear(my_area, condition);
 	return false;
+}
+
+static bool
+set_condition(Condition condition, bool is_active)
+{
+	return set_condition_for(condition, is_active, CONDITION_NO_DETAIL);
 }
 
 /* Timestamps instead of ages, so that an alert also fires if this process is stalled. */
@@ -304,8 +311,9 @@ publish_status(void)
 	atomic_store(&my_shm->positions->archive_hold, archiver.hold);
 	atomic_store(&my_shm->positions->archive_requests, archiver.requests);
 	(void) set_condition(CONDITION_SUPERSEDED, archiver.hold == ARCHIVE_HOLD_SUPERSEDED);
-	(void) set_condition(CONDITION_ARCHIVE_STOPPED, status.is_stopped);
-	(void) set_condition(CONDITION_ARCHIVE_FAILING, status.is_failing || archiver.expiry_fails);
+	(void) set_condition_for(CONDITION_ARCHIVE_STOPPED, status.is_stopped, status.stopped_cause);
+	(void) set_condition_for(CONDITION_ARCHIVE_FAILING, status.is_failing || archiver.expiry_fails,
+							 status.failing_cause);
 	set_gauge(GAUGE_ARCHIVE_REVISION, (uint64_t) status.archived.revision);
 	set_gauge(GAUGE_ARCHIVE_REVISION_TIME, status.archived.wall_ms / 1000);
 	if (status.restores && !status.is_failing && !status.is_behind &&
@@ -407,7 +415,8 @@ refresh_snap_db(void)
 				 "member runs");
 	else if (status != RUSD_OK && status != RUSD_STOPPED && stop_requested)
 		log_error("member/snap/db lacks the latest writes: do not copy it, but use rusdctl "
-				  "snapshot save --data-dir",
+				  "snapshot save",
+				  LOG_TEXT("save-command", advice_offline(ADVICE_BUFFER, "snapshot save NEW_FILE")),
 				  LOG_TEXT("error", status_text(status)));
 	else if (status != RUSD_OK && !stop_requested)
 		archiver_fail("could not refresh member/snap/db: retrying later", status);

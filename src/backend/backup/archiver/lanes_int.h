@@ -10,6 +10,7 @@
 #define LANES_INT_H
 
 #include "archiver_int.h"
+#include "base/ipc/condition.h"
 #include "base/ipc/positions.h"
 
 typedef struct ArchiveFacts
@@ -120,6 +121,7 @@ extern void schedule_end_backup(Schedule *schedule, Status status, uint64_t now_
 typedef struct ArchiveStatus
 {
 	bool is_stopped, is_failing, is_behind;
+	uint64_t stopped_cause, failing_cause; /* an ArchiveCause, or CONDITION_NO_DETAIL */
 	bool restores;
 	RecoveryPoint archived; /* zeroed unless it restores */
 } ArchiveStatus;

@@ -9,12 +9,16 @@
 #include "backup/catalog/lineage.h"
 #include "base/port/clock.h"
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "destination_int.h"
 
-#define CHOOSE "rusdctl snapshot choose --archive-remote REMOTE:PATH DIRECTORY"
+#define LOG_CHOOSE(field, directory)                                                               \
+	LOG_TEXT(field,                                                                                \
+			 advice_choose(ADVICE_BUFFER, place->storage.program, place->storage.path, directory))
 #define OTHER_COPY                                                                                 \
 	"the directory has other entries than this member, as after a copy or rollback of a data "     \
-	"directory: give a copy another --archive-remote; after a rollback, run " CHOOSE
+	"directory: give a copy another --archive-remote; after a rollback, run keep-this-command, "   \
+	"which gives up the entries that this member lacks"
 /* Other directories are listed in the first checks after the top level has changed, then rarely. */
 #define JUDGE_FIRST_CHECKS 3
 #define JUDGE_EVERY_CHECKS 60
@@ -30,9 +34,12 @@ owner_refuse(Destination *place, const char *why)
 	bool is_flat = *directory == '\0';
 	char name[PART_NAME_BYTES];
 
-	log_error("archiving has stopped",
-			  LOG_TEXT("directory", is_flat ? place->storage.path : directory),
-			  LOG_TEXT("error", is_flat ? why : OTHER_COPY));
+	if (is_flat)
+		log_error("archiving has stopped", LOG_TEXT("directory", place->storage.path),
+				  LOG_TEXT("error", why));
+	else
+		log_error("archiving has stopped", LOG_TEXT("directory", directory),
+				  LOG_TEXT("error", OTHER_COPY), LOG_CHOOSE("keep-this-command", directory));
 	(void) snprintf(name, sizeof(name), ARCHIVE_REFUSED "%016" PRIx64, place->settings->cluster_id);
 	if (!storage_touch(&place->storage, directory, name))
 		log_warn("could not record the refusal in the archive: a restore will not warn of it",
@@ -68,11 +75,14 @@ owner_check_hold(Destination *place, Catalog *catalog, CatalogHistory *own)
 	if (successor == NULL && catalog->has_unknown_end)
 		return destination_fail(place, "its last file is corrupt or unreadable");
 	if (successor != NULL && !view->is_replaced)
-		log_error("another cluster has replaced this one in --archive-remote, so this member does "
-				  "not campaign: to keep the other's data, stop all members and run rusdctl "
-				  "set-aside on each; to keep this data, stop the other cluster and run " CHOOSE,
-				  LOG_TEXT("directory", view->history.name),
-				  LOG_TEXT("other-directory", successor->name));
+		log_error(
+			"another cluster has replaced this one in --archive-remote, so this member does "
+			"not campaign: to keep the other's data, stop this member, run set-aside-command and "
+			"start it again; to keep this data and give up the other's writes, stop the other "
+			"cluster and run keep-this-command",
+			LOG_OFFLINE("set-aside"), LOG_CHOOSE("keep-this-command", view->history.name),
+			LOG_TEXT("directory", view->history.name),
+			LOG_TEXT("other-directory", successor->name));
 	view->is_replaced = successor != NULL;
 	return SEND_DONE;
 }
@@ -229,11 +239,21 @@ owner_judge(Destination *place, Catalog *catalog)
 		log_warn("a copy with another --initial-cluster-token has replaced this history in "
 				 "--archive-remote: archiving a further entry to undo that",
 				 LOG_TEXT("directory", own->name), LOG_TEXT("other-directory", rival->name));
-	else if (rival != NULL || view->was_refused)
-		log_error("two clusters with one --initial-cluster-token archive to this --archive-remote, "
-				  "which prevents an automatic restore: stop the unwanted one, and run " CHOOSE
-				  " with the directory of the other",
-				  LOG_TEXT("directory", view->history.name),
-				  LOG_TEXT("other-directory", rival != NULL ? rival->name : ""));
+	else if (rival != NULL)
+		log_error(
+			"two clusters with one --initial-cluster-token archive to this --archive-remote, "
+			"which prevents an automatic restore: to keep this cluster and give up the other's "
+			"writes, stop the other if it runs, and run keep-this-command; to give up this "
+			"cluster's writes, stop it and run keep-other-command",
+			LOG_CHOOSE("keep-this-command", view->history.name),
+			LOG_CHOOSE("keep-other-command", rival->name),
+			LOG_TEXT("directory", view->history.name), LOG_TEXT("other-directory", rival->name));
+	else if (view->was_refused)
+		log_error(
+			"a copy of this cluster has used its directory in --archive-remote, which prevents "
+			"an automatic restore: to give up the copy's writes, stop it if it runs, and run "
+			"keep-this-command",
+			LOG_CHOOSE("keep-this-command", view->history.name),
+			LOG_TEXT("directory", view->history.name));
 	return SEND_DONE;
 }

@@ -68,6 +68,16 @@ advance_archived(Archiver *archiver)
 	return archiver->archived.index <= chain->reach;
 }
 
+static uint64_t
+conflict_cause(const ArchiveView *view)
+{
+	if (view->standing == STANDING_CONTESTED)
+		return CAUSE_TWO_HISTORIES;
+	if (view->was_refused)
+		return CAUSE_OTHER_COPY;
+	return view->is_apart ? CAUSE_LEADER_APART : CONDITION_NO_DETAIL;
+}
+
 /* [archive-8] */
 ArchiveStatus
 archiver_status(Archiver *archiver)
@@ -76,9 +86,8 @@ archiver_status(Archiver *archiver)
 	bool is_held = archiver->hold != ARCHIVE_HOLD_NONE;
 	ArchiveStatus status = {
 		.is_stopped = archiver->is_foreign || archiver->view.standing == STANDING_NEWCOMER,
-		.is_failing = archiver->view.standing == STANDING_CONTESTED || archiver->view.was_refused ||
-					  archiver->view.is_apart || facts->staging_fails ||
-					  archiver->schedule.attempts.is_failing,
+		.stopped_cause = archiver->is_foreign ? CONDITION_NO_DETAIL : CAUSE_TWO_HISTORIES,
+		.is_failing = facts->staging_fails || archiver->schedule.attempts.is_failing,
 		.is_behind = !archiver->is_foreign && !is_held && is_behind(archiver)};
 
 	/* A file that was discarded will not be copied any more. */
@@ -87,6 +96,9 @@ archiver_status(Archiver *archiver)
 	archiver->fails[SEND_HEARTBEAT] &= !lanes_defer(archiver);
 	for (SendJob kind = SEND_CHECK; kind < SEND_JOB_COUNT; kind++)
 		status.is_failing |= archiver->fails[kind];
+	status.failing_cause =
+		status.is_failing ? CONDITION_NO_DETAIL : conflict_cause(&archiver->view);
+	status.is_failing |= status.failing_cause != CONDITION_NO_DETAIL;
 	status.restores = advance_archived(archiver);
 	if (status.restores)
 		status.archived = archiver->archived;

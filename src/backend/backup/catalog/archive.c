@@ -17,10 +17,13 @@
 #include "etcdformat/bolt/schema.h"
 #include "storage_int.h"
 
-#define RUN_CHOOSE "run rusdctl snapshot choose with"
-/* The space for one directory in a message. */
+#define CHOOSE(directory) archive_advise_choice(ADVICE_BUFFER, archive, directory)
+/* The space for the description of a directory in a message. */
 #define CHOICE_BYTES 100
 #define NOT_LATEST "this may not be the latest state: "
+#define RAN_AT_ONCE                                                                                \
+	"another cluster ran at the same time, and may have later writes: to restore this directory "  \
+	"without them, "
 
 /* Handles a sign of later writes, which archive->message describes [restore-7]. */
 static Status
@@ -278,15 +281,16 @@ check_refusal(Archive *archive)
 	if (*archive->listed.refusal == '\0' ||
 		(*archive->history == '\0' && archive->purpose == PURPOSE_MANUAL))
 		return RUSD_OK;
-	return archive_doubt(
-		archive,
-		archive_fail(archive, RUSD_INVALID, "",
-					 "another cluster ran at the same time, and may have later writes: "
-					 "to restore this directory without them, remove its file %s%s%s",
-					 archive->listed.refusal,
-					 *archive->history != '\0' ? ", or " RUN_CHOOSE " that cluster's directory or "
-											   : "",
-					 archive->history));
+	if (*archive->history == '\0')
+		(void) archive_fail(archive, RUSD_INVALID, "", RAN_AT_ONCE "remove its file %s",
+							archive->listed.refusal);
+	else
+		(void) archive_fail(
+			archive, RUSD_INVALID, "",
+			RAN_AT_ONCE
+			"run `%s`; to keep that cluster instead, run the keep-this-command in its server log",
+			CHOOSE(archive->history));
+	return archive_doubt(archive, RUSD_INVALID);
 }
 
 /* ---- all histories ---- */
@@ -334,7 +338,7 @@ advise_choice(Archive *archive, Status status)
 {
 	Catalog *catalog = archive->catalog;
 	char *end = archive->message + strlen(archive->message);
-	const char *lead = ": to give up all other writes, " RUN_CHOOSE;
+	const char *lead = ": to give up all other writes, run";
 	bool has_current = false;
 
 	for (uint32_t i = 0; i < catalog->history_count; i++)
@@ -344,12 +348,14 @@ advise_choice(Archive *archive, Status status)
 	{
 		CatalogHistory *history = &catalog->histories[i - 1], *source;
 		Archive reader = {.catalog = catalog};
+		const char *command = CHOOSE(history->name);
+		size_t size = strlen(lead) + strlen(command) + CHOICE_BYTES;
 		char time[24];
 
 		if (history->token != catalog->token || (has_current && !history->is_current) ||
 			(source = lineage_stand_in(catalog, history)) == NULL)
 			continue;
-		if (strlen(archive->message) + strlen(lead) + CHOICE_BYTES >= sizeof(archive->message))
+		if (strlen(archive->message) + size >= sizeof(archive->message))
 			break;
 		if (archive_enter(&reader, source->name) == RUSD_OK)
 			(void) archive_read_end(&reader);
@@ -357,8 +363,8 @@ advise_choice(Archive *archive, Status status)
 		(void) strftime(
 			time, sizeof(time), "%FT%TZ",
 			gmtime_r(&(time_t){(time_t) (source->stored_ns / 1000000000)}, &(struct tm){0}));
-		end += snprintf(end, strlen(lead) + CHOICE_BYTES, "%s %.42s (revision %" PRId64 ", %s)",
-						lead, history->name, reader.highest_revision, time);
+		end += snprintf(end, size, "%s `%s` (revision %" PRId64 ", %s)", lead, command,
+						reader.highest_revision, time);
 		lead = " or";
 	}
 	return status;
@@ -383,10 +389,10 @@ check_other_tokens(Archive *archive, CatalogHistory **current)
 		return archive_fail(
 			archive, RUSD_INVALID, "",
 			"%s, with another --initial-cluster-token, has replaced this token's history: use that "
-			"token, or " RUN_CHOOSE " %s to move it to this one, or with %s to give up its writes",
+			"token, or run `%s` to move it to this one, or `%s` to give up its writes",
 			successor->name,
-			catalog_name_history(successor->sequence, catalog->token, successor->id).name,
-			own->name);
+			CHOOSE(catalog_name_history(successor->sequence, catalog->token, successor->id).name),
+			CHOOSE(own->name));
 	if (verdict.descendant == NULL)
 		return RUSD_OK;
 	(void) archive_fail(archive, RUSD_OK, "",
@@ -455,9 +461,8 @@ adopt_pending_target(Archive *archive, CatalogHistory *history)
 	(void) archive_fail(
 		archive, RUSD_OK, "",
 		"stopping at revision %" PRId64
-		" like an earlier restore, which has left no backup: for the later writes, " RUN_CHOOSE
-		" %s",
-		archive->target.revision, history->name);
+		" like an earlier restore, which has left no backup: for the later writes, run `%s`",
+		archive->target.revision, CHOOSE(history->name));
 	archive->warn(archive->message);
 }
 
@@ -546,6 +551,24 @@ advised_name(const Archive *archive, const CatalogHistory *history)
 								history->id);
 }
 
+/* What selects one of two histories that have reached the target revision. */
+static const char *
+advise_history(char buffer[ADVICE_BYTES], const Archive *archive, const CatalogHistory *history)
+{
+	CatalogHistory named = advised_name(archive, history);
+	char command[ADVICE_BYTES];
+
+	if (archive->purpose != PURPOSE_UNATTENDED && archive->command == NULL)
+		(void) snprintf(buffer, ADVICE_BYTES, "%s", named.name);
+	else
+		(void) snprintf(
+			buffer, ADVICE_BYTES, "`%.*s`", ADVICE_BYTES - 3,
+			archive->purpose == PURPOSE_UNATTENDED
+				? archive_advise_choice(command, archive, named.name)
+				: archive_advise_command(command, archive, named.name, archive->target.revision));
+	return buffer;
+}
+
 /* [restore-18]  A choice names the history, until that has archived again. */
 static Status
 check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *source)
@@ -563,9 +586,10 @@ check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *
 						" is ambiguous, because another history has reached it too: %s %s or %s",
 						archive->target.revision,
 						archive->purpose == PURPOSE_UNATTENDED
-							? "to give up all other writes, " RUN_CHOOSE
+							? "to give up all other writes, run"
 							: "add a directory to the archive's path, either",
-						advised_name(archive, source).name, advised_name(archive, rival).name);
+						advise_history(ADVICE_BUFFER, archive, source),
+						advise_history(ADVICE_BUFFER, archive, rival));
 }
 
 static Status

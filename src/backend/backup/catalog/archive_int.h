@@ -9,6 +9,7 @@
 
 #include "backup/catalog/archive.h"
 #include "base/format/entry.h"
+#include "base/utils/advice.h"
 
 /* A target time may lack the writes of so long before it. */
 #define LAST_SECOND_MS 1000
@@ -133,5 +134,15 @@ extern Status archive_find_time(Archive *archive, uint64_t begin);
 /* replay.c */
 extern Status archive_report_gap(Archive *archive, uint64_t reached, uint64_t next);
 extern void archive_find_fork(Archive *archive);
+
+/* ---- archiveadvice.c ---- */
+extern const char *archive_advise_choice(char buffer[ADVICE_BYTES], const Archive *archive,
+										 const char *directory);
+/* Repeats archive->command with this target.  `directory` selects one history, or is "". */
+extern const char *archive_advise_command(char buffer[ADVICE_BYTES], const Archive *archive,
+										  const char *directory, int64_t revision);
+/* A clause such as "start with --restore-to-revision 7", with the flags of the calling program. */
+extern const char *archive_advise_revision(char buffer[ADVICE_BYTES], const Archive *archive,
+										   int64_t revision);
 
 #endif /* CATALOG_ARCHIVE_INT_H */

@@ -4,6 +4,7 @@ SERVER_OBJS += src/backend/backup/catalog/directory.o
 SERVER_OBJS += src/backend/backup/catalog/rclone.o
 SERVER_OBJS += src/backend/backup/catalog/storage.o
 SERVER_OBJS += src/backend/backup/catalog/archive.o
+SERVER_OBJS += src/backend/backup/catalog/archiveadvice.o
 SERVER_OBJS += src/backend/backup/catalog/backupfile.o
 SERVER_OBJS += src/backend/backup/catalog/partcursor.o
 SERVER_OBJS += src/backend/backup/catalog/replay.o

@@ -39,11 +39,8 @@ advise_target(Archive *archive, Status status, int64_t revision)
 
 	(void) snprintf(archive->message + length, sizeof(archive->message) - length,
 					"; the last revision known to be reachable is %" PRId64
-					": to give up later writes, %s %" PRId64,
-					revision,
-					archive->purpose == PURPOSE_UNATTENDED ? "start with --restore-to-revision"
-														   : "restore with --to-revision",
-					revision);
+					": to give up later writes, %s",
+					revision, archive_advise_revision(ADVICE_BUFFER, archive, revision));
 	return status;
 }
 
@@ -144,17 +141,18 @@ replay_entry_after_time(PartReplay *replay, const WalRecordHeader *record)
 	if (point != NULL && point->wall_ms <= archive->target.wall_ms)
 		return archive_fail(archive, RUSD_IO, "",
 							"a part was unreadable during the search for the target time: try "
-							"again, or use --to-revision");
+							"again");
 	if (point == NULL || replay->write_term == 0 || replay->write_term == record->term ||
 		archive->target.wall_ms <= archive->stop_ms + LAST_SECOND_MS ||
 		FAULT(archive_time_unchecked))
 		return RUSD_OK;
 	return archive_fail(archive, RUSD_INVALID, "",
 						"the target time is ambiguous, because the writes next to it have no "
-						"recorded times: use %s with a revision from %" PRId64 " to %" PRId64,
-						archive->purpose == PURPOSE_UNATTENDED ? "--restore-to-revision"
-															   : "--to-revision",
-						archive->revision, point->revision);
+						"recorded times, so it is at a revision from %" PRId64 " to %" PRId64
+						": to give up those writes, %s; to keep them all, %s",
+						archive->revision, point->revision,
+						archive_advise_revision(ADVICE_BUFFER, archive, archive->revision),
+						archive_advise_revision(ADVICE_BUFFER, archive, point->revision));
 }
 
 /* Only a later point proves that the archive has all writes up to a target time [restore-11]. */

@@ -22,6 +22,7 @@
 #include "base/port/filelock.h"
 #include "base/port/largestatic.h"
 #include "base/port/scratch.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
@@ -66,11 +67,12 @@ restore_is_free(void)
 		log_error(
 			"the data directory is not empty: its member has never seen a leader; run rusdctl "
 			"set-aside, then restore again",
-			LOG_TEXT("path", config.data_dir));
+			LOG_OFFLINE("set-aside"), LOG_TEXT("path", config.data_dir));
 	else if (!facts.is_replaceable)
 		log_error("the data directory is not empty: restore elsewhere, or run rusdctl set-aside, "
 				  "which keeps its data",
-				  LOG_TEXT("path", config.data_dir), LOG_TEXT("file", MEMBER_FOLDER));
+				  LOG_OFFLINE("set-aside"), LOG_TEXT("path", config.data_dir),
+				  LOG_TEXT("file", MEMBER_FOLDER));
 	return facts.is_replaceable;
 }
 
@@ -146,7 +148,7 @@ static bool
 restore_fill_directory(const char *folder, RestorePlan *plan, ControlRecord *control)
 {
 	InitialCluster *cluster = LARGE_STATIC(InitialCluster);
-	char message[512] = "";
+	char message[ARCHIVE_MESSAGE_BYTES] = "";
 	FileOps *fs;
 	Status status;
 
@@ -389,7 +391,7 @@ restore_directory(const RestoreSource *source, uint64_t bump)
 bool
 restore_list_changes(const RestoreSource *source, ChangeListing *listing)
 {
-	char message[512];
+	char message[ARCHIVE_MESSAGE_BYTES];
 	BoltFile file;
 	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
 	Status status;
@@ -411,7 +413,7 @@ restore_list_changes(const RestoreSource *source, ChangeListing *listing)
 bool
 restore_extract_source(const RestoreSource *source, KeyExtract *extract)
 {
-	char message[512];
+	char message[ARCHIVE_MESSAGE_BYTES];
 	BoltFile file;
 	RestorePlan plan = {.file = &file, .scratch = scratch_directory()};
 	Status status;
@@ -619,7 +621,7 @@ read_member(const MemberJob *job, char *message, size_t message_size)
 bool
 restore_hash_source(const RestoreSource *source, int64_t revision, RestoredHash *hash)
 {
-	char message[512] = "";
+	char message[ARCHIVE_MESSAGE_BYTES] = "";
 	Status status = source->path != NULL
 						? hash_file(source, revision, hash, message, sizeof(message))
 						: read_member(&(MemberJob){.revision = revision, .hash = hash}, message,
@@ -636,7 +638,7 @@ restore_hash_source(const RestoreSource *source, int64_t revision, RestoredHash 
 bool
 restore_export_member(FILE *output)
 {
-	char message[512] = "";
+	char message[ARCHIVE_MESSAGE_BYTES] = "";
 	Status status;
 
 	Check(output != NULL);

@@ -8,6 +8,7 @@
 
 #include "base/format/follow.h"
 #include "base/port/clock.h"
+#include "base/utils/advice.h"
 #include "replication/raft/raft.h"
 #include "restore_int.h"
 #include "storage/store/restored.h"
@@ -82,7 +83,8 @@ inherit_finish(Restore *restore, Status replayed)
 		return restore_fail(restore, RUSD_INVALID,
 							"it is a standby's, whose backup lacks the replication state (use an "
 							"empty archive and run rusdctl follow again; if the source is lost, "
-							"run rusdctl snapshot restore on the newest backup file)");
+							"run `%s` with the newest backup file)",
+							advice_restore(ADVICE_BUFFER, "SNAPSHOT"));
 	if (replayed != RUSD_OK)
 		return replayed;
 	record->restored_ms = Max(clock_os.wall_ns(&clock_os) / 1000000, 1);

@@ -25,6 +25,7 @@
 #include "base/port/clock.h"
 #include "base/port/largestatic.h"
 #include "base/port/sharedmap.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/instant.h"
 #include "base/utils/log.h"
@@ -44,6 +45,8 @@
 /* An archive that hangs must not prevent forcing, for which rusdctl waits a minute. */
 #define COMPARE_LIMIT_S 20
 
+#define CHECK_ACCESS "check the path, the credentials and the network or mount"
+
 #define RECOVER_DOWNLOAD DATADIR_RECOVERING "/archive"
 #define RECOVER_MEMBER DATADIR_RECOVERING "/member"
 
@@ -59,7 +62,7 @@ typedef struct Recovery
 	RestoredRecord record;
 	int64_t standby_bump; /* 0 unless it is a standby */
 	int64_t revision;     /* of the built member */
-	char error[512];
+	char error[ARCHIVE_MESSAGE_BYTES];
 	uint32_t failures;
 	uint64_t retry_ns;
 	uint32_t failed_count; /* of directories, so that a choice ends the pause */
@@ -314,8 +317,13 @@ recover_classify(Catalog *catalog, ArchiveReply *reply)
 		text = "--archive-remote has backups or WAL of a cluster with another "
 			   "--initial-cluster-token (correct the token or the path)";
 	else if (!catalog->has_own_token && catalog->has_files)
-		text = "--archive-remote has backups or WAL parts of an unknown cluster (correct the path, "
-			   "or restore them with rusdctl snapshot restore --archive-remote)";
+	{
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"--archive-remote has backups or WAL parts of an unknown cluster (correct "
+						"the path, or restore them with `%s`)",
+						advice_restore(ADVICE_BUFFER, NULL));
+		return;
+	}
 	else if (!catalog->has_own_token && catalog_restores(catalog, 0, "").revision != 0)
 		text = "--archive-remote records an earlier restore, but its backups are gone, as if the "
 			   "bucket was emptied";
@@ -338,8 +346,8 @@ recover_report_unreadable(const char *flag, const Storage *storage, ArchiveReply
 {
 	reply->state = ARCHIVE_FAULTY;
 	(void) snprintf(reply->text, sizeof(reply->text),
-					"cannot read %.20s, whose bucket or directory must exist (%s)", flag,
-					storage->message);
+					"cannot read %.20s, whose bucket or directory must exist (%s): " CHECK_ACCESS,
+					flag, storage->message);
 }
 
 /* [membership-9] */
@@ -383,8 +391,8 @@ recover_step(Recovery *recovery, Catalog *catalog, const ArchiveRequest *request
 		reply->state = ARCHIVE_OCCUPIED;
 		(void) snprintf(reply->text, sizeof(reply->text),
 						"member/snap/db may be newer than %s (move that file out of the data "
-						"directory, and restore it with rusdctl snapshot restore if it is)",
-						flag);
+						"directory, and restore it with `%s` if it is)",
+						flag, advice_restore(ADVICE_BUFFER, "SNAPSHOT"));
 		return;
 	}
 	if (!config.restore_from_archive)
@@ -419,7 +427,7 @@ recover_step(Recovery *recovery, Catalog *catalog, const ArchiveRequest *request
 				  catalog->history_count == recovery->failed_count))
 	{
 		reply->state = ARCHIVE_FAULTY;
-		(void) snprintf(reply->text, sizeof(reply->text), "could not restore %s: %.460s", flag,
+		(void) snprintf(reply->text, sizeof(reply->text), "could not restore %s: %s", flag,
 						recovery->error);
 	}
 }
@@ -466,9 +474,9 @@ recover_from_source(Recovery *recovery, const ArchiveRequest *request, ArchiveRe
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text), "--restore-source has %s",
 						catalog.has_other_token
-							? "several clusters, none with this --initial-cluster-token (add the "
-							  "directory of one history to the path)"
-							: "no backup");
+							? "several clusters, none with this --initial-cluster-token: add the "
+							  "directory of one history to the path"
+							: "no backup: correct its path, or remove the flag");
 	}
 	else
 	{
@@ -512,24 +520,25 @@ archive_dir_look(ArchiveReply *reply)
 	if (!archived_list(&storage, "", &listed))
 	{
 		reply->state = ARCHIVE_FAULTY;
-		(void) snprintf(
-			reply->text, sizeof(reply->text),
-			"cannot tell whether --archive-dir has backups or WAL of an earlier cluster (%s)",
-			storage.message);
+		(void) snprintf(reply->text, sizeof(reply->text),
+						"cannot tell whether --archive-dir has backups or WAL of an earlier "
+						"cluster (%s): check its mount and permissions",
+						storage.message);
 	}
 	else if (listed.count == 0 && listed.has_wrapped)
 	{
 		reply->state = ARCHIVE_FAULTY;
 		(void) snprintf(reply->text, sizeof(reply->text),
-						"--archive-dir has files that look like a compressed or encrypted archive");
+						"--archive-dir has files that look like a compressed or encrypted archive: "
+						"unpack and restore them, or use an empty directory");
 	}
 	else if (listed.count > 0)
 	{
-		*reply =
-			(ArchiveReply){.state = ARCHIVE_OCCUPIED,
-						   .history_id = reply->history_id,
-						   .text = "--archive-dir has backups or WAL of an earlier cluster, which "
-								   "rusdctl snapshot restore --archive can restore"};
+		*reply = (ArchiveReply){.state = ARCHIVE_OCCUPIED, .history_id = reply->history_id};
+		(void) snprintf(
+			reply->text, sizeof(reply->text),
+			"--archive-dir has backups or WAL of an earlier cluster, which `%s` can restore",
+			advice_restore(ADVICE_BUFFER, NULL));
 		if (listed.count > listed.part_count && access(owner, F_OK) == 0 &&
 			!archive_find_end(&storage, "", &listed, &reply->end))
 			recover_report_unreadable("--archive-dir", &storage, reply);

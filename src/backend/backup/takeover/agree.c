@@ -18,6 +18,7 @@
 #include "base/format/logposition.h"
 #include "base/port/largestatic.h"
 #include "base/port/sharedmap.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/waiting.h"
@@ -230,7 +231,7 @@ accept_decision(const ReportCollector *collector, const ProbeReport *response, D
 		return ROUND_DECIDED;
 	log_error("etcd has run on this member since another one converted its data: stop all members, "
 			  "run rusdctl undo-takeover on each, and start them again",
-			  LOG_ID("remote-peer-id", response->member_id));
+			  LOG_OFFLINE("undo-takeover"), LOG_ID("remote-peer-id", response->member_id));
 	return ROUND_FAILED;
 }
 

@@ -17,6 +17,7 @@
 #include "base/port/filelock.h"
 #include "base/port/fs.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
@@ -353,6 +354,7 @@ undo_begin(const TakeoverPaths *paths)
 		return in_directory(paths->member, create_undo_marker, "could not create " DATADIR_UNDOING);
 	log_error("cannot undo the takeover without etcd's old files: use rusdctl snapshot save and "
 			  "etcdutl snapshot restore",
+			  LOG_TEXT("save-command", advice_offline(ADVICE_BUFFER, "snapshot save NEW_FILE")),
 			  LOG_TEXT("error", etcd->message));
 	return false;
 }

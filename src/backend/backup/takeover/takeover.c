@@ -16,6 +16,7 @@
 #include "base/ipc/process.h"
 #include "base/port/crc32c.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
@@ -174,7 +175,8 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 
 	(void) snprintf(path, sizeof(path), "%s/" ETCD_DATABASE, paths->snap);
 	if (decision->term >= TERM_MAX)
-		(void) snprintf(message, message_size, "the Raft term is too high: use rusdctl import");
+		(void) snprintf(message, message_size, "the Raft term is too high: use `%s`",
+						advice_import(ADVICE_BUFFER, config.data_dir));
 	else if ((status = bolt_open(&file, path)) != RUSD_OK)
 		(void) snprintf(message, message_size, "%s", file.message);
 	if (status != RUSD_OK)
@@ -238,7 +240,7 @@ build_member(const TakeoverPaths *paths, const EtcdDirectory *etcd, const EtcdMe
 			 Decision *decision)
 {
 	bool is_winner = decision->winner == etcd->member_id;
-	char message[512] = "";
+	char message[START_TEXT_BYTES] = "";
 	FileOps *fs;
 	Status status;
 
@@ -297,7 +299,7 @@ takeover_begin(const TakeoverPaths *paths, EtcdDirectory *etcd)
 	{
 		log_error("cannot continue an earlier takeover of this directory: check --wal-dir, or run "
 				  "rusdctl undo-takeover",
-				  LOG_TEXT("path", config.data_dir));
+				  LOG_OFFLINE("undo-takeover"), LOG_TEXT("path", config.data_dir));
 		return false;
 	}
 	if (!read_etcd(paths, etcd) || !takeover_remove_staging(paths) ||

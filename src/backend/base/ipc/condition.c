@@ -32,6 +32,16 @@ static const char *const process_names[] = {
 	[CONDITION_LOGGER] = "logger",
 };
 
+static const char *const archive_causes[] = {
+	[CAUSE_TWO_HISTORIES] =
+		"the archive has two current histories, which prevents an automatic restore: "
+		"choose one as the server log says; clients are unaffected",
+	[CAUSE_OTHER_COPY] = "a copy of this cluster has written to its directory in the archive: "
+						 "choose one as the server log says; clients are unaffected",
+	[CAUSE_LEADER_APART] =
+		"the leader does not archive where this member does: see the server log; "
+		"clients are unaffected"};
+
 /* Returns the previous value of until_ns. */
 static uint64_t
 condition_store(ConditionState *state, uint64_t detail, uint64_t until_ns)
@@ -167,8 +177,8 @@ void
 condition_describe(Condition condition, uint64_t detail, char text[CONDITION_TEXT_BYTES])
 {
 	const char *what = condition_table[condition].text;
-	int advice_at = (int) strcspn(what, ";");
 	char shown[32] = "";
+	int advice_at;
 
 	switch (detail == CONDITION_NO_DETAIL ? DETAIL_NONE : condition_table[condition].detail)
 	{
@@ -185,8 +195,12 @@ condition_describe(Condition condition, uint64_t detail, char text[CONDITION_TEX
 			snprintf(shown, sizeof(shown), " (%s)",
 					 detail < lengthof(process_names) ? process_names[detail] : "unknown");
 			break;
+		case DETAIL_CAUSE:
+			what = detail < lengthof(archive_causes) ? archive_causes[detail] : what;
+			break;
 		default:
 			break;
 	}
+	advice_at = (int) strcspn(what, ";");
 	snprintf(text, CONDITION_TEXT_BYTES, "%.*s%s%s", advice_at, what, shown, what + advice_at);
 }

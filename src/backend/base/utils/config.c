@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/utils/advice.h"
 #include "base/utils/configcheck.h"
 #include "base/utils/instant.h"
 #include "base/utils/log.h"
@@ -706,6 +707,7 @@ config_parse(int argc, char **argv)
 	if (!config_check(&config, error))
 		return config_refuse(error);
 	config_derive(&config);
+	advice_init(&config);
 	if (!protection_check(error))
 		return config_refuse(error);
 	/* Each later reload begins with this copy, so a line deleted from the file loses its effect. */

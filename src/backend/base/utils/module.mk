@@ -1,3 +1,4 @@
+SERVER_OBJS += src/backend/base/utils/advice.o
 SERVER_OBJS += src/backend/base/utils/arena.o
 SERVER_OBJS += src/backend/base/utils/config.o
 SERVER_OBJS += src/backend/base/utils/config_check.o
@@ -25,5 +26,6 @@ SERVER_OBJS += src/backend/base/utils/status.o
 SERVER_OBJS += src/backend/base/utils/units.o
 SERVER_OBJS += src/backend/base/utils/utf8.o
 
+ADVICE_OBJS := $(addprefix src/backend/base/utils/,advice.o shellcommand.o utf8.o)
 # The log with all that it calls, for the tests that link only a part of the server.
-LOG_OBJS := $(addprefix src/backend/base/utils/,log.o loglimit.o logline.o status.o units.o utf8.o) src/backend/base/port/clock.o
+LOG_OBJS := $(addprefix src/backend/base/utils/,log.o loglimit.o logline.o status.o units.o) $(ADVICE_OBJS) src/backend/base/port/clock.o

@@ -123,7 +123,9 @@ shell_add_bytes(ShellCommand *command, const char *lead, Bytes data)
 		command->is_unusable = true;
 	else if (!needs_quotes(data))
 		put(command, "%.*s", (int) data.length, data.data);
-	else if (is_printable(data))
+	/* JSON doubles the backslash of '\'', which would leave the rest of the word unquoted. */
+	else if (is_printable(data) &&
+			 !(command->is_for_log && memchr(data.data, '\'', data.length) != NULL))
 		put_single_quoted(command, data);
 	else
 		put_escaped(command, data);

@@ -143,6 +143,8 @@ dataname_check_member(int directory, const char *path)
 	log_error("directory \"member\" belongs to another data directory and may have been copied "
 			  "without its data: to restore a backup, run rusdctl set-aside and rusdctl snapshot "
 			  "restore; if the data here is correct, remove the named file",
+			  LOG_OFFLINE("set-aside"),
+			  LOG_TEXT("restore-command", advice_restore(ADVICE_BUFFER, "SNAPSHOT")),
 			  LOG_TEXT("path", path), LOG_TEXT("file", DATADIR_MEMBER_MARK));
 	return false;
 }
@@ -194,10 +196,21 @@ check_kind(const DirFacts *facts)
 	if (facts->kind == DIR_UNREADABLE)
 		log_error(refusal, LOG_TEXT("path", cause->path), LOG_TEXT("wal-dir", config.wal_dir),
 				  LOG_ERRNO(cause->error));
-	else if (facts->kind == DIR_UNVERSIONED || facts->kind == DIR_DETACHED)
-		log_error(
-			refusal, LOG_TEXT("path", cause->path),
-			LOG_TEXT("file", facts->kind == DIR_DETACHED ? DATADIR_MEMBER_MARK : cause->written));
+	else if (facts->kind == DIR_UNVERSIONED)
+		log_error(refusal, LOG_TEXT("path", cause->path), LOG_TEXT("file", cause->written));
+	else if (facts->kind == DIR_DETACHED)
+		log_error(refusal, LOG_OFFLINE("set-aside"), LOG_TEXT("path", cause->path),
+				  LOG_TEXT("file", DATADIR_MEMBER_MARK));
+	else if (facts->kind == DIR_SETTING_ASIDE || facts->kind == DIR_TWO_LAYOUTS)
+		log_error(refusal, LOG_OFFLINE("set-aside"), LOG_TEXT("path", cause->path),
+				  LOG_TEXT("wal-dir", config.wal_dir));
+	else if (facts->kind == DIR_UNDOING)
+		log_error(refusal, LOG_OFFLINE("undo-takeover"), LOG_TEXT("path", cause->path),
+				  LOG_TEXT("wal-dir", config.wal_dir));
+	else if (facts->kind == DIR_ETCD)
+		log_error(refusal,
+				  LOG_TEXT("import-command", advice_import(ADVICE_BUFFER, config.data_dir)),
+				  LOG_TEXT("path", cause->path), LOG_TEXT("wal-dir", config.wal_dir));
 	else if (refusal != NULL)
 		log_error(refusal, LOG_TEXT("path", cause->path), LOG_TEXT("wal-dir", config.wal_dir));
 	return refusal == NULL;
@@ -530,7 +543,7 @@ open_earlier(int directory, const char *path)
 		log_warn("directory \"member\" is missing (removed, or never created by an earlier version "
 				 "of rusd): using the existing data in the data directory; to start "
 				 "empty, " ADVICE_SET_ASIDE,
-				 LOG_TEXT("path", path));
+				 LOG_OFFLINE("set-aside"), LOG_TEXT("path", path));
 	/*
 	 * For a directory of an earlier version: make the folder member/snap with the name in it.  The
 	 * node itself does not need it, so a failure is only a warning.

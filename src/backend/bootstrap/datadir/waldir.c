@@ -26,6 +26,7 @@
 #include "base/format/walformat.h"
 #include "base/port/filelock.h"
 #include "base/port/fs.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
@@ -305,12 +306,16 @@ wal_dir_is_free(int target)
 static bool
 check_free(int target, const char *path)
 {
+	ShellCommand command = advice_begin(ADVICE_BUFFER, "set-aside");
+
 	if (wal_dir_is_free(target))
 		return true;
+	advice_add_data_dir(&command, "--data-dir=");
+	advice_add_path(&command, "--wal-dir=", path);
 	log_error("--wal-dir contains a WAL that does not belong to this data directory: check both "
 			  "paths and their mounts; if its member's data is lost, run rusdctl set-aside with "
 			  "this --wal-dir, which keeps the WAL",
-			  LOG_TEXT("path", path));
+			  LOG_TEXT("set-aside-command", shell_text(&command)), LOG_TEXT("path", path));
 	return false;
 }
 

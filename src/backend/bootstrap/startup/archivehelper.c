@@ -137,7 +137,13 @@ archive_helper_look(Candidate *candidate, bool waits)
 	/* The advice for an occupied archive is an empty cluster, which a source rules out. */
 	if (reply.state == ARCHIVE_OCCUPIED && *config.restore_source != '\0' &&
 		newest == START_NO_PEER)
+	{
+		size_t length = strlen(reply.text);
+
 		reply.state = ARCHIVE_FAULTY;
+		(void) snprintf(reply.text + length, sizeof(reply.text) - length,
+						": --restore-source is only used if this member's own archive is empty");
+	}
 	candidate->facts.archive = reply.state;
 	candidate->facts.archived = reply.end;
 	memcpy(candidate->archive_detail, reply.text, sizeof(reply.text));

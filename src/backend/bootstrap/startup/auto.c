@@ -144,8 +144,10 @@ gather_settings(Candidate *candidate)
 	gather_files(&candidate->facts);
 	candidate->facts.forbids = !config.allow_bootstrap;
 	candidate->facts.restores = config.restore_from_archive;
-	candidate->facts.has_target = *config.restore_to_time != '\0' ||
-								  config.restore_to_revision != 0 || *config.restore_source != '\0';
+	candidate->facts.has_recovery_target =
+		*config.restore_to_time != '\0' || config.restore_to_revision != 0;
+	candidate->facts.has_target =
+		candidate->facts.has_recovery_target || *config.restore_source != '\0';
 	/* With "new" this is the only look, because founders that start meanwhile fill the archive. */
 	archive_helper_look(candidate, candidate->facts.mode == MODE_NEW);
 	candidate_begin(candidate, clock_os.monotonic_ns(&clock_os));

@@ -190,7 +190,8 @@ look_at_disk(NodeStart *start)
 	if (status == RUSD_NOT_FOUND && start->has_control && !has_wal_state(start))
 		return node_start_fail(start, RUSD_DAMAGED,
 							   "found a control record but no WAL: check that --wal-dir is "
-							   "mounted; if the WAL is lost, replace this member: " ADVICE_REPLACE);
+							   "mounted; if the WAL is lost, replace this member: " REPLACE_FORMAT,
+							   REPLACE_ARGUMENTS(0));
 	/* wal_recover() reports any other error, with the name of the file. */
 	start->has_log = status != RUSD_NOT_FOUND || start->has_control;
 	if (!start->has_control || start->without_store)
@@ -204,7 +205,7 @@ node_start_recover(NodeStart *start)
 {
 	NodeRecovered *found = start->shm->recovered;
 	const ControlRecord *control = &start->control;
-	char detail[512] = "";
+	char detail[START_DETAIL_BYTES] = "";
 	Status status;
 
 	memset(found, 0, sizeof(*found));
@@ -228,8 +229,8 @@ node_start_recover(NodeStart *start)
 	{
 		(void) snprintf(found->corruption, sizeof(found->corruption), "all segments are missing");
 		return node_start_fail(start, RUSD_DAMAGED,
-							   "could not recover the WAL: %s; " WAL_CORRUPT_ADVICE,
-							   found->corruption);
+							   "could not recover the WAL: %s; " WAL_CORRUPT_FORMAT,
+							   found->corruption, WAL_CORRUPT_ARGUMENTS);
 	}
 	if (status != RUSD_OK)
 		return node_start_fail(start, status, "could not recover the WAL: %s", detail);
@@ -522,11 +523,13 @@ node_start_without_store(Shm *shm, FileOps *fs, char *message, size_t message_si
 	if (status != RUSD_OK)
 		return status;
 	if (found->directory_version < LEVEL_REPAIR || !has_repair_source(found))
-		return node_start_fail(&start, RUSD_DAMAGED,
-							   "%s; a repair needs another member and feature level 15: replace "
-							   "this member or restore a backup, both after rusdctl set-aside, or "
-							   "run rusdctl verify and rusdctl salvage",
-							   cause);
+		return node_start_fail(
+			&start, RUSD_DAMAGED,
+			"%s; a repair needs another member and feature level 15: replace "
+			"this member or restore a backup, both after `%s`, or run `%s` and `%s`",
+			cause, advice_offline(ADVICE_BUFFER, "set-aside"),
+			advice_offline(ADVICE_BUFFER, "verify"),
+			advice_offline(ADVICE_BUFFER, "salvage NEW_FILE"));
 	/*
 	 * An interrupted installation may have left the next generation, which takes disk space.  But if
 	 * the newest control record is lost, that generation may be the only complete one.

@@ -385,8 +385,8 @@ apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_
 	(void) snprintf(
 		outcome, sizeof(outcome),
 		"%" PRIu32 " other members were removed; declared members rejoin if they are empty, "
-		"or after rusdctl set-aside (check the list with rusdctl member declare)%s%s%.240s",
-		removed,
+		"or after `" SET_ASIDE_THERE "` (check the list with `%s`)%s%s%.240s",
+		removed, advice_online(ADVICE_BUFFER, "member declare", NULL),
 		*config.archive_dir != '\0' ? "; archiving stops until all members have a new --archive-dir"
 									: "",
 		is_uncompared ? "; WARNING: " : "", warning);
@@ -413,9 +413,10 @@ check_data(Shm *shm, char *message, size_t message_size)
 	{
 		snprintf(message, message_size,
 				 "%" PRIx64 " found data inconsistency with peers: member %" PRIx64
-				 " has different data; run \"rusdctl endpoint hashkv --cluster\" and replace the "
-				 "member that differs from the majority: " ADVICE_REPLACE,
-				 shm->recovered->member_id, other);
+				 " has different data; run `rusdctl endpoint hashkv --cluster "
+				 "--endpoints=OTHER_MEMBER` and replace the "
+				 "member that differs from the majority; if that is this one, " REPLACE_FORMAT,
+				 shm->recovered->member_id, other, REPLACE_ARGUMENTS(shm->recovered->member_id));
 		log_error("failed to start", LOG_TEXT("error", message));
 		_exit(EXIT_STOP);
 	}
@@ -486,7 +487,7 @@ startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler,
 	StartupOrders own = *given;
 	const StartupOrders *orders = &own;
 	const NodeRecovered *found = shm->recovered;
-	char message[768] = "";
+	char message[START_TEXT_BYTES] = "";
 	bool is_after_crash = orders->is_restart;
 	Status status;
 

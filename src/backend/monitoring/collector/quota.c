@@ -10,6 +10,7 @@
 #include "rusd.h"
 
 #include "base/ipc/root.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "collector_int.h"
@@ -99,8 +100,9 @@ quota_warn_on_new_stage(uint32_t *previous_stage, const Shm *shm, const FiguresH
 	if (stage > *previous_stage)
 	{
 		quota_describe(use_previous_hour ? previous_hour : hour, names, sizeof(names));
-		log_warn(stages[stage].message, LOG_UNSIGNED("used-bytes", used),
-				 LOG_UNSIGNED("quota-bytes", quota), LOG_TEXT("most-written", names));
+		log_warn(stages[stage].message, LOG_ONLINE("usage", "usage"),
+				 LOG_UNSIGNED("used-bytes", used), LOG_UNSIGNED("quota-bytes", quota),
+				 LOG_TEXT("most-written", names));
 	}
 	*previous_stage = stage;
 }

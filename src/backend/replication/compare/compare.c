@@ -508,14 +508,20 @@ compare_is_wanted(void)
  * propose_alarm().
  */
 static Status
-raise_corrupt_alarm(Compare *compare, uint64_t member_id, int64_t revision, const char *message)
+raise_corrupt_alarm(Compare *compare, uint64_t member_id, int64_t revision, bool has_majority)
 {
 	Status status = propose_alarm(&compare->writer, &compare->access, ALARM_ACTIVATE, member_id);
 
 	if (status == RUSD_AGAIN)
 		return status;
-	log_error(message, LOG_ID("member-id", member_id), LOG_INTEGER("revision", revision),
-			  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)));
+	if (has_majority)
+		log_error(DIFFERS, LOG_ID("member-id", member_id), LOG_INTEGER("revision", revision),
+				  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)),
+				  LOG_REPLACE_PEER(member_id));
+	else
+		log_error(DIFFERS_FROM_LEADER, LOG_ID("member-id", member_id),
+				  LOG_INTEGER("revision", revision),
+				  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)));
 	return status;
 }
 
@@ -584,8 +590,7 @@ alarm_if_confirmed(Compare *compare, const HashMismatches *last, const HashMisma
 	{
 		if (!has_mismatch(last, found->ids[i]))
 			is_new = true;
-		else if (raise_corrupt_alarm(compare, found->ids[i], revision,
-									 found->has_majority ? DIFFERS : DIFFERS_FROM_LEADER) !=
+		else if (raise_corrupt_alarm(compare, found->ids[i], revision, found->has_majority) !=
 				 RUSD_AGAIN)
 			break;
 	}
@@ -648,7 +653,7 @@ compare_compaction(Compare *compare, const KeptHash *kept)
 			"the members have different data, and no majority agrees: keep all data directories, "
 			"and determine which is correct (doc/disaster-recovery.md)");
 	for (uint32_t i = 0; i < found.count && found.has_majority; i++)
-		(void) raise_corrupt_alarm(compare, found.ids[i], kept->revision, DIFFERS);
+		(void) raise_corrupt_alarm(compare, found.ids[i], kept->revision, true);
 	return found.count > 0 || found.compared == hashes->member_count;
 }
 
@@ -720,7 +725,7 @@ request_repair(Compare *compare)
 	{
 		log_error("this member's data differs from the majority, and the data file cannot be "
 				  "preserved during repair: " ADVICE_REPLACE,
-				  LOG_ERRNO(-result));
+				  LOG_REPLACE(my_shm->recovered->member_id), LOG_ERRNO(-result));
 		return;
 	}
 	compare->has_damaged_file = true;

@@ -119,7 +119,8 @@ stop_diverged(void)
 	log_stop(
 		"history has diverged: this member may hold acknowledged writes that the cluster has lost "
 		"(doc/disaster-recovery.md); to continue with the cluster's history, " ADVICE_REPLACE,
-		LOG_TEXT("data-dir", config.data_dir), LOG_INTEGER("local-revision", root.revision),
+		LOG_REPLACE(my_shm->recovered->member_id), LOG_TEXT("data-dir", config.data_dir),
+		LOG_INTEGER("local-revision", root.revision),
 		LOG_UNSIGNED("local-applied-index", root.applied_index));
 }
 

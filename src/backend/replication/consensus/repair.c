@@ -322,12 +322,18 @@ show_condition(Consensus *c, Condition condition, bool is_raised, uint64_t detai
 
 	if (!is_raised)
 		(void) condition_clear(own, condition);
-	else if (condition_raise(own, condition, detail) && condition == CONDITION_REPAIR_DISABLED)
+	else if (!condition_raise(own, condition, detail))
+		return;
+	else if (condition == CONDITION_REPAIR_NO_SOURCE)
+		log_warn("the repair is waiting for a member with intact data: start one, or stop this "
+				 "member and run rusdctl salvage",
+				 LOG_SALVAGE);
+	else if (condition == CONDITION_REPAIR_DISABLED)
 	{
 		condition_describe(condition, detail, text);
 		log_error("the data file is corrupt, and this member cannot repair it: run rusdctl "
 				  "salvage, or, if a quorum of other members is intact, " ADVICE_REPLACE,
-				  LOG_TEXT("reason", text));
+				  LOG_SALVAGE, LOG_REPLACE(c->raft.member_id), LOG_TEXT("reason", text));
 	}
 }
 

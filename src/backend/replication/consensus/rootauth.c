@@ -15,6 +15,7 @@
 
 #include "api/auth/password.h"
 #include "base/ipc/condition.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
@@ -122,5 +123,6 @@ root_auth_step(Consensus *c)
 		log_warn("authentication is off, and any client has full access: the configured root "
 				 "password applies only to a new cluster, or with --auto-enable-auth to one "
 				 "that has never disabled it; run \"rusdctl user add root\" and "
-				 "\"rusdctl auth enable\", or remove the setting");
+				 "\"rusdctl auth enable\", or remove the setting",
+				 LOG_ONLINE("add", "user add root"), LOG_ONLINE("enable", "auth enable"));
 }

@@ -82,8 +82,7 @@ candidate_decide(Candidate *c, uint64_t now_ns)
 						c->decision.peer != START_NO_PEER ? c->peers[c->decision.peer].detail
 														  : c->archive_detail);
 	start_explain(c->decision.reason, candidate_peer_name(c, c->decision.peer),
-				  c->facts.mode == MODE_NEW ? "each member that refuses" : c->list->members[0].name,
-				  detail, c->reason);
+				  c->facts.mode == MODE_NEW ? NULL : c->list->members[0].name, detail, c->reason);
 	return c->decision.action;
 }
 

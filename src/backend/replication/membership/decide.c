@@ -199,6 +199,9 @@ decide_auto(const StartFacts *f)
 			return DECISION(COMPARING, newest);
 		if (archive_is_ahead(f, &f->peers[newest]))
 			return DECISION(ARCHIVE_NEWEST, newest);
+		/* Forcing would cancel the recovery. */
+		if (f->has_recovery_target)
+			return DECISION(TARGET_BLOCKED, newest);
 		return f->archive == ARCHIVE_FAULTY ? DECISION(NOT_COMPARED, newest)
 											: DECISION(NO_LEADER, newest);
 	}
@@ -300,28 +303,63 @@ start_decide(const StartFacts *f)
 	return f->mode == MODE_NEW ? decide_new(f) : decide_auto(f);
 }
 
+/* Returns the value of a placeholder of reasonlist.h. */
+static const char *
+start_placeholder(char buffer[ADVICE_BYTES], const char *at, const char *member, const char *seed,
+				  const char *detail)
+{
+#define IS_NAMED(name) (strncmp(at, name, strlen(name)) == 0)
+	if (IS_NAMED("<member>"))
+		return member;
+	if (IS_NAMED("<detail>"))
+		return detail;
+	if (IS_NAMED("<seed>"))
+		return seed != NULL ? seed : "each member that refuses";
+	if (IS_NAMED("<bootstrap>"))
+		return seed == NULL || advice_is_own_name(seed) ? advice_offline(buffer, "bootstrap")
+														: "rusdctl bootstrap --data-dir=DATA_DIR";
+	if (IS_NAMED("<set-aside>"))
+		return advice_offline(buffer, "set-aside");
+	if (IS_NAMED("<force-new-cluster>"))
+		return advice_offline(buffer, "force-new-cluster");
+	if (IS_NAMED("<salvage>"))
+		return advice_offline(buffer, "salvage NEW_FILE");
+	if (IS_NAMED("<save>"))
+		return advice_offline(buffer, "snapshot save NEW_FILE");
+	if (IS_NAMED("<member add>"))
+		return advice_add_self(buffer);
+	if (IS_NAMED("<restore archive>"))
+		return advice_restore(buffer, NULL);
+	Check(IS_NAMED("<restore snapshot>"));
+	return advice_restore(buffer, "SNAPSHOT");
+#undef IS_NAMED
+}
+
 void
 start_explain(StartReason reason, const char *member, const char *seed, const char *detail,
 			  char text[START_TEXT_BYTES])
 {
-	const size_t limit = START_TEXT_BYTES - 48; /* the row always fits */
+	const size_t limit = START_TEXT_BYTES - 64; /* the row always fits */
 	const char *advice = start_reasons[reason].advice;
-	char pattern[START_TEXT_BYTES];
+	char pattern[START_TEXT_BYTES], buffer[ADVICE_BYTES];
 	size_t used = 0;
 
 	(void) snprintf(pattern, sizeof(pattern), "%s%s%s", start_reasons[reason].message,
 					*advice != '\0' ? ": " : "", advice);
 	for (const char *at = pattern; *at != '\0' && used < limit; at++)
 	{
+		const char *value;
+
 		if (*at != '<')
 		{
 			text[used++] = *at;
 			continue;
 		}
-		(void) snprintf(text + used, limit - used, "%s",
-						at[1] == 'm'   ? member
-						: at[1] == 's' ? seed
-									   : detail);
+		value = start_placeholder(buffer, at, member, seed, detail);
+		/* Half a command could name another directory. */
+		if (value == buffer && strlen(value) >= limit - used)
+			break;
+		(void) snprintf(text + used, limit - used, "%s", value);
 		used += strlen(text + used);
 		at += strcspn(at, ">");
 	}

@@ -241,9 +241,9 @@ note_dispute(Reconciler *r, uint32_t disputed)
 	if (is_own(r, disputed))
 		note_problem(r,
 					 "no members are added, because this leader does not run at %s, where %s is "
-					 "declared: if it is a copy or has moved, declare its own members (rusdctl "
-					 "member declare)",
-					 member->urls[0], member->name);
+					 "declared: if it is a copy or has moved, declare its own members with `%s`",
+					 member->urls[0], member->name,
+					 advice_online(ADVICE_BUFFER, "member declare", "MEMBERS"));
 	else
 		note_problem(r, "no members are added while %s runs: %s", member->name,
 					 r->findings[disputed].problem);
@@ -407,11 +407,12 @@ reconcile_take(Reconciler *r, const ReconcileAction *probe, const ProbeReport *r
 		probe_histories_differ(PROBE_HISTORY(report), PROBE_HISTORY(&probe->request)))
 	{
 		finding->kind = report->state == PROBE_MEMBER ? FOUND_RIVAL : FOUND_UNFIT;
-		(void) snprintf(
-			finding->problem, sizeof(finding->problem),
-			"it has data of another history (revision %" PRIu64 "; this cluster has %" PRIu64
-			"), possibly the only copy: if it is to join this cluster, " ADVICE_SET_ASIDE,
-			report->revision, probe->request.revision);
+		(void) snprintf(finding->problem, sizeof(finding->problem),
+						"it has data of another history (revision %" PRIu64
+						"; this cluster has %" PRIu64 "), possibly the only copy: if it is to join "
+						"this cluster, stop it, run `" SET_ASIDE_THERE
+						"` there, which keeps its data, and start it again",
+						report->revision, probe->request.revision);
 		return;
 	}
 	if (report != NULL && (error = refusal_of(r, &probe->request, report)) == NULL)

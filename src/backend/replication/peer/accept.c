@@ -32,6 +32,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
@@ -239,7 +240,7 @@ peer_accept_judge(Acceptor *acceptor)
 	{
 		code = PEER_CODE_HISTORY;
 		log_error("a peer lacks the data of the unfinished takeover from etcd: " AWAITED_ADVICE,
-				  LOG_ID("remote-peer-id", acceptor->hello.from));
+				  LOG_OFFLINE("undo-takeover"), LOG_ID("remote-peer-id", acceptor->hello.from));
 	}
 	/* This member may have no link of its own to the peer, whose refusal would report it. */
 	if (code == PEER_CODE_HISTORY && identity_excludes(other, &own))

@@ -12,6 +12,7 @@
 
 #include "base/ipc/condition.h"
 #include "base/port/crc32c.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "peer_int.h"
 
@@ -150,6 +151,7 @@ peer_route_leads(PeerRoute *route)
 	if (!is_stored && route->places.stored_count > 0)
 		log_warn("reached a member at a URL that is not in the member list: correct the list with "
 				 "'rusdctl member update'",
+				 LOG_TEXT("update-command", advice_update(ADVICE_BUFFER, route->to, route->good)),
 				 LOG_ID("remote-peer-id", route->to), LOG_TEXT("url", route->good),
 				 LOG_TEXT("link", route->link));
 }

@@ -610,13 +610,15 @@ end_if_out(const Sender *sender)
 	if (sender->out_code == PEER_CODE_DOUBLE)
 		log_stop("another node already runs as this member: one data directory is a copy, and "
 				 "either may be newer; stop both, compare the revisions of their snapshots "
-				 "(rusdctl snapshot save "
-				 "--data-dir, then snapshot status), and run rusdctl set-aside on the older one",
-				 LOG_ID("local-member-id", my_shm->recovered->member_id),
+				 "(save-command, then status-command), and run rusdctl set-aside on the older one",
+				 LOG_TEXT("save-command", advice_offline(ADVICE_BUFFER, "snapshot save NEW_FILE")),
+				 LOG_TEXT("status-command", "rusdctl snapshot status NEW_FILE"),
+				 LOG_OFFLINE("set-aside"), LOG_ID("local-member-id", my_shm->recovered->member_id),
 				 LOG_ID("remote-peer-id", sender->to));
 	if (sender->out_code == PEER_CODE_BOOTSTRAPPED)
 		log_stop("this member has already been bootstrapped, but its data is missing: mount its "
 				 "volume, or " ADVICE_REPLACE,
+				 LOG_REPLACE(my_shm->recovered->member_id),
 				 LOG_ID("local-member-id", my_shm->recovered->member_id),
 				 LOG_ID("remote-peer-id", sender->to));
 }

@@ -35,6 +35,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/port/largestatic.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "network/sandbox/confine.h"
 #include "peer_int.h"
@@ -312,11 +313,18 @@ report_condition(const WitnessClient *client, Condition condition, bool is_raise
 	char text[CONDITION_TEXT_BYTES];
 
 	condition_describe(condition, detail, text);
-	if (is_raised && condition_raise(my_area, condition, detail))
+	if (is_raised && !condition_raise(my_area, condition, detail))
+		return;
+	if (is_raised && condition == CONDITION_WITNESS_NOT_PROMOTED)
+		log_warn("found a problem with the witness", LOG_ID("witness-id", client->witness_id),
+				 LOG_TEXT("problem", text),
+				 LOG_TEXT("promote-command",
+						  advice_for_member(ADVICE_BUFFER, "member promote", client->witness_id)));
+	else if (is_raised)
 		log_warn("found a problem with the witness", LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("problem", text),
 				 LOG_TEXT("error", condition == CONDITION_WITNESS_READ_ONLY ? client->error : ""));
-	else if (!is_raised && condition_clear(my_area, condition))
+	else if (condition_clear(my_area, condition))
 		log_info("a problem with the witness has cleared", LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("condition", condition_name(condition)));
 }
@@ -349,6 +357,7 @@ report_health(const WitnessClient *client, WitnessHealth health)
 			"the witness is fenced because another member was started with --force-new-cluster: "
 			"this member stops, and may hold writes that the forced cluster lacks; to join that "
 			"cluster, run rusdctl set-aside, which keeps its data, and add it again",
+			LOG_OFFLINE("set-aside"), LOG_TEXT("add-command", advice_add_self(ADVICE_BUFFER)),
 			LOG_ID("witness-id", client->witness_id),
 			LOG_UNSIGNED("local-commit-index", control.commit_index));
 	report_condition(client, CONDITION_WITNESS_FENCED, health == WITNESS_FENCED,

@@ -85,6 +85,7 @@ exit_if_page_is_corrupt(const Applier *applier, Status status)
 		log_stop("the applier needs a corrupt page of the data file: check the disk; run rusdctl "
 				 "verify and rusdctl salvage on this member, or, if a quorum of other members is "
 				 "intact, " ADVICE_REPLACE,
+				 LOG_OFFLINE("verify"), LOG_SALVAGE, LOG_REPLACE(my_shm->recovered->member_id),
 				 LOG_TEXT("data-dir", my_folder), LOG_TEXT("file", name),
 				 LOG_UNSIGNED("page", page));
 	log_error("the applier needs a corrupt page of the data file: restarting for a repair",

@@ -12,6 +12,7 @@
 #include "base/format/entry.h"
 #include "base/format/membership.h"
 #include "base/port/fault.h"
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "storage/wal/repair.h"
 #include "wal_int.h"
@@ -404,7 +405,8 @@ wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_si
 		(void) snprintf(result->corruption, sizeof(result->corruption), "%s: %s", fault->file,
 						status == RUSD_IO ? "I/O error while reading; check the disk"
 										  : fault->text);
-		(void) snprintf(message, message_size, "%s; " WAL_CORRUPT_ADVICE, result->corruption);
+		(void) snprintf(message, message_size, "%s; " WAL_CORRUPT_FORMAT, result->corruption,
+						WAL_CORRUPT_ARGUMENTS);
 		if (status == RUSD_DAMAGED && !is_repairable(result, fault->kind))
 			result->corruption[0] = '\0';
 	}

@@ -14,7 +14,7 @@
 #include "base/format/logposition.h"
 #include "etcdformat/bolt/read.h"
 
-#define ARCHIVE_MESSAGE_BYTES 512
+#define ARCHIVE_MESSAGE_BYTES 2560
 
 typedef struct Archive Archive;
 
@@ -56,6 +56,8 @@ struct Archive
 	ArchivePurpose purpose;
 	/* For PURPOSE_CHANGES without a target: begin at the newest backup before this, if any. */
 	RestoreTarget since;
+	/* Optional, for advice: the caller's command line without the archive and the target. */
+	const char *command;
 	void (*warn)(const char *text);
 	void (*show)(const char *row); /* optional: gets each history after an ambiguity */
 	BoltFile *file;                /* the base backup; NULL: archive_open() chooses one */

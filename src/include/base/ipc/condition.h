@@ -35,8 +35,16 @@ typedef enum ConditionDetail
 	DETAIL_MEMBER,
 	DETAIL_PAGE,
 	DETAIL_SEGMENT,
-	DETAIL_PROCESS /* a ProcKind, or CONDITION_LOGGER */
+	DETAIL_PROCESS, /* a ProcKind, or CONDITION_LOGGER */
+	DETAIL_CAUSE    /* an ArchiveCause, whose text replaces the condition's */
 } ConditionDetail;
+
+typedef enum ArchiveCause
+{
+	CAUSE_TWO_HISTORIES,
+	CAUSE_OTHER_COPY,
+	CAUSE_LEADER_APART
+} ArchiveCause;
 
 #define CONDITION_NO_DETAIL UINT64_MAX
 #define CONDITION_LOGGER PROC_KIND_COUNT /* a logger has no ProcKind */

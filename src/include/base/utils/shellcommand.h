@@ -15,6 +15,7 @@ typedef struct ShellCommand
 	size_t size;
 	size_t length;
 	bool is_unusable; /* a word did not fit, or cannot be an argument */
+	bool is_for_log;  /* data must stay text even if it is pasted with JSON's escapes */
 } ShellCommand;
 
 /* Starts an empty command in the caller's buffer. */

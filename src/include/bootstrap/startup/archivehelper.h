@@ -36,7 +36,7 @@ typedef struct ArchiveReply
 	uint64_t history_id; /* as requested */
 	LogPosition end;     /* of that history; see recover_archived_end() */
 	uint64_t due_ns;     /* when the wait for the owner ends, by the monotonic clock; or 0 */
-	char text[504];      /* the detail for a message */
+	char text[START_DETAIL_BYTES]; /* for a message; with ARCHIVE_FAULTY, it has the advice */
 } ArchiveReply;
 
 /* Forks the helper, which ends with the calling process.  Call it before confine(). */

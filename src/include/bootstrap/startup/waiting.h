@@ -14,7 +14,7 @@
 
 #include "replication/membership/probe.h"
 
-#define WAITING_REASON_BYTES 768
+#define WAITING_REASON_BYTES 3072
 
 /* What responders serve.  The texts are NUL-terminated. */
 typedef struct WaitingState

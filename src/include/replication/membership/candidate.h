@@ -57,7 +57,7 @@ typedef struct Candidate
 	StartFacts facts;         /* the caller maintains the settings, orders and archive */
 	uint64_t founded_id;      /* MODE_NEW: the cluster id that follows from the flags */
 	char last_write[48]; /* ", no write after TIME" for the data of a removed member; or empty */
-	char archive_detail[512];
+	char archive_detail[START_DETAIL_BYTES];
 
 	StartDecision decision;
 	char reason[START_TEXT_BYTES];

@@ -12,7 +12,8 @@
 #include "replication/membership/probe.h"
 
 #define START_PEERS_MAX (2 * CONFIG_MEMBERS_MAX) /* listed members, and other sources of signs */
-#define START_TEXT_BYTES 768
+#define START_TEXT_BYTES 3072
+#define START_DETAIL_BYTES 2688
 #define START_NO_PEER (-1)
 
 /* What a probe has found.  The states without an answer are the probe's outcome. */
@@ -100,13 +101,14 @@ typedef struct StartFacts
 	/* Settings, the directory and the operator's orders. */
 	StartMode mode;
 	bool is_seed;
-	bool forbids;          /* --allow-bootstrap=false */
-	bool restores;         /* --restore-from-archive */
-	bool has_target;       /* --restore-to-time, --restore-to-revision or --restore-source */
-	bool is_removed;       /* the directory has the data of a removed member */
-	bool has_unnamed_sign; /* its source cannot be probed */
-	bool is_ordered;       /* to bootstrap or to force, and the order has not expired */
-	bool has_snapshot;     /* member/snap/db has outlived the member's data */
+	bool forbids;             /* --allow-bootstrap=false */
+	bool restores;            /* --restore-from-archive */
+	bool has_target;          /* --restore-to-time, --restore-to-revision or --restore-source */
+	bool has_recovery_target; /* one of the first two */
+	bool is_removed;          /* the directory has the data of a removed member */
+	bool has_unnamed_sign;    /* its source cannot be probed */
+	bool is_ordered;          /* to bootstrap or to force, and the order has not expired */
+	bool has_snapshot;        /* member/snap/db has outlived the member's data */
 	bool lacks_store;
 	bool lacks_entries; /* a WAL repair has set them aside, and has not fetched them again */
 	bool
@@ -160,7 +162,7 @@ extern StartDecision start_decide(const StartFacts *facts);
 extern uint64_t start_report_flags(const StartFacts *facts);
 /* The PEER_SURVIVOR with the newest Raft log, or START_NO_PEER. */
 extern int start_newest(const StartFacts *facts);
-/* Writes the message, the advice and the row in the manual. */
+/* Writes the message, the advice and the row in the manual.  Without a `seed`, each member is one. */
 extern void start_explain(StartReason reason, const char *member, const char *seed,
 						  const char *detail, char text[START_TEXT_BYTES]);
 

@@ -17,7 +17,7 @@
 /* The outcome is one line, which begins with one of these. */
 #define FORCE_DONE "done: "
 #define FORCE_REFUSED "refused: "
-#define FORCE_OUTCOME_BYTES 512
+#define FORCE_OUTCOME_BYTES (START_TEXT_BYTES + 16)
 
 /* An order that lies in a file expires, because the cluster may have changed since it was given. */
 #define ORDER_VALID_MINUTES 10

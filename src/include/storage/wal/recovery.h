@@ -15,9 +15,12 @@
 #define RECOVERED_RUNS 64
 
 /* The next step for the operator of a member that cannot run because of a corrupt WAL. */
-#define WAL_CORRUPT_ADVICE                                                                         \
-	"run \"rusdctl verify\" and \"rusdctl salvage\" on this member, or, if a quorum of other "     \
-	"members is intact, " ADVICE_REPLACE
+#define WAL_CORRUPT_FORMAT                                                                         \
+	"run `%s` and `%s` on this member, or, if a quorum of other members is "                       \
+	"intact, " REPLACE_FORMAT
+#define WAL_CORRUPT_ARGUMENTS                                                                      \
+	advice_offline(ADVICE_BUFFER, "verify"), advice_offline(ADVICE_BUFFER, "salvage NEW_FILE"),    \
+		REPLACE_ARGUMENTS(0)
 
 /* The startup process writes this before any other process is forked.  All processes read it. */
 typedef struct NodeRecovered

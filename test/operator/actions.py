@@ -1,5 +1,7 @@
 """The steps of a plan.  Each public method of Operator is one, and does nothing where it cannot apply.
 
+A step that is given a `printed` command runs that instead of its own.
+
 test/operator/actions.py
 """
 from __future__ import annotations
@@ -23,7 +25,8 @@ from bucket import REMOTE, files_in
 from copies import INTACT, ROTTEN, writes_in
 from machine import STARTED, Machine, Volume, Witness, encoded
 from node import PATIENCE
-from world import ARCHIVE_TIMEOUT_S, TARGET_FLAGS, Follower, Mark, World
+from printed import PLACEHOLDER, Printed
+from world import ARCHIVE_TIMEOUT_S, EXIT_USAGE, TARGET_FLAGS, Follower, Mark, World
 
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
@@ -46,7 +49,7 @@ class Operator:
         invariants.observe(world)
         if re.search("archive|audit|outlast|lifecycle|schedule", step) and "archive" not in world.setup:
             return
-        if verb in ("stage", "key", "choose") and not world.bucket:
+        if verb in ("stage", "key") and not world.bucket:
             return
         if verb in ("mark", "target") and "auto-restore" not in world.setup:
             return
@@ -74,6 +77,25 @@ class Operator:
         self.world.watch(lambda: self.world.serving() or not self.world.running())
         serving = [m for m in self.world.serving() if not m.is_etcd]
         return self.world.ctl(serving[:1], "--command-timeout=%ds" % (3 * self.world.options.slowdown), *words) if serving else None
+
+    def _paste(self, printed: Printed, machine: Machine | None) -> subprocess.CompletedProcess[str]:
+        """On that machine."""
+        world = self.world
+        text = (printed.filled(DATA_DIR=machine.data) if machine else printed).text
+        done = None if PLACEHOLDER.search(text) else world.run_shell(text)
+        if not done or done.returncode == EXIT_USAGE or "bash: " in done.stdout:
+            raise invariants.Violation("bad-advice", "%s is no complete command: %s" % (text, done and done.stdout))
+        if done.returncode == 0 and "Nothing set aside" not in done.stdout:
+            world.pasted.append((machine, text))
+        return world.heed(done, machine)
+
+    def _on_directory(self, machine: Machine, printed: Printed | None, *words: str) -> subprocess.CompletedProcess[str]:
+        return self._paste(printed, machine) if printed else self.world.ctl([], *words, "--data-dir", machine.data, about=machine)
+
+    def _paste_online(self, printed: Printed) -> subprocess.CompletedProcess[str] | None:
+        self.world.watch(lambda: self.world.serving() or not self.world.running())
+        serving = [m for m in self.world.serving() if not m.is_etcd]
+        return self._paste(printed.filled(OTHER_MEMBER=serving[0].endpoint), None) if serving else None
 
     def _member_id(self, machine: Machine | Witness) -> str | None:
         self.world.watch(lambda: self.world.serving() or not self.world.running())
@@ -261,9 +283,9 @@ class Operator:
             if number > world.copied_after and write.machine in world.production:
                 write.history = None
 
-    def set_aside(self, machine: Machine) -> None:
+    def set_aside(self, machine: Machine, printed: Printed | None = None) -> None:
         self.stop(machine)
-        if self.world.ctl([], "set-aside", "--data-dir", machine.data, about=machine).returncode == 0:
+        if self._on_directory(machine, printed, "set-aside").returncode == 0:
             self._detach(machine)
 
     def clone(self, machine: Machine) -> None:
@@ -311,23 +333,31 @@ class Operator:
         else:
             self._ask_cluster("member", "declare", members)
 
+    def declare_as_printed(self, printed: Printed) -> None:
+        if "members-file" not in self.world.setup:
+            self._paste_online(printed)
+
     def undeclare(self) -> None:
         self._ask_cluster("member", "declare", "--clear")
 
-    def add(self, machine: Machine, role: str) -> None:
+    def add(self, machine: Machine, role: str, printed: Printed | None = None) -> None:
         """Applies the settings that the command prints, but keeps auto."""
-        done = self._ask_cluster("member", "add", machine.settings["name"], "--peer-urls=" + machine.url, *["--learner"] * (role == "learner"))
+        words = "member", "add", machine.settings["name"], "--peer-urls=" + machine.url, *["--learner"] * (role == "learner")
+        done = self._paste_online(printed) if printed else self._ask_cluster(*words)
         if done and done.returncode == 0 and machine.settings["initial-cluster-state"] != "auto":
-            printed = done.stdout.partition('_INITIAL_CLUSTER="')[2].partition('"')[0]
-            machine.settings.update({"initial-cluster": printed, "initial-cluster-state": "existing"})
+            members = done.stdout.partition('_INITIAL_CLUSTER="')[2].partition('"')[0]
+            machine.settings.update({"initial-cluster": members, "initial-cluster-state": "existing"})
 
     def promote(self, machine: Machine) -> None:
         self.world.watch(lambda: not machine.is_running or machine.has_leader())
         if member := self._member_id(machine):
             self._ask_cluster("member", "promote", member)
 
-    def remove(self, machine: Machine) -> None:
-        if member := self._member_id(machine):
+    def remove(self, machine: Machine, printed: Printed | None = None) -> None:
+        member = self._member_id(machine)
+        if member and printed:
+            self._paste_online(printed.filled(MEMBER_ID=member))
+        elif member:
             self._ask_cluster("member", "remove", member)
 
     def update(self, machine: Machine, target: Machine) -> None:
@@ -343,7 +373,7 @@ class Operator:
         if machine is not self.world.lab:
             machine.settings.pop("force-new-cluster", None)
 
-    def force(self, machine: Machine) -> bool:
+    def force(self, machine: Machine, printed: Printed | None = None) -> bool:
         """The command must notice peers that serve all the while, so it excuses no split from them."""
         world = self.world
         self.await_exit(machine)
@@ -351,15 +381,15 @@ class Operator:
             return False
         world.watch(lambda: not machine.has_leader(), 1)
         peers = invariants.serving_peers(world, machine)
-        done = world.ctl([], "force-new-cluster", "--data-dir", machine.data, about=machine)
+        done = self._on_directory(machine, printed, "force-new-cluster")
         if done.returncode != 0 and "no outcome" not in done.stdout:
             return False
         world.has_overridden = True
         machine.volume.may_fork |= done.returncode != 0 or not machine.is_running or not peers & invariants.serving_peers(world, machine)
         return True
 
-    def bootstrap(self, machine: Machine) -> None:
-        if self.world.ctl([], "bootstrap", "--data-dir", machine.data, about=machine).returncode == 0:
+    def bootstrap(self, machine: Machine, printed: Printed | None = None) -> None:
+        if self._on_directory(machine, printed, "bootstrap").returncode == 0:
             machine.volume.may_fork = True
             self.start(machine)
 
@@ -371,6 +401,15 @@ class Operator:
         done = self._ask_cluster("snapshot", "save", directory + "/saved.db")
         if done and done.returncode == 0:
             self.world.snapshot = directory + "/saved.db"
+
+    def save_stopped(self, machine: Machine, printed: Printed) -> bool:
+        path = os.path.join(self.world.new_path("snapshot"), "saved.db")
+        os.mkdir(os.path.dirname(path))
+        self.stop(machine)
+        if self._paste(printed.filled(NEW_FILE=path), machine).returncode != 0:
+            return False
+        self.world.snapshot = path
+        return True
 
     def undelete(self) -> None:
         """Deletes two keys of its own, writes one again, and runs rusdctl recover: once by revision, and once by time."""
@@ -386,14 +425,14 @@ class Operator:
                 if done.returncode == 0 and found and machine.history() == history and values != [encoded(b"old"), encoded(b"new")]:
                     raise invariants.Violation("not-undeleted", "rusdctl recover on %s succeeded, but left %s" % (machine.name, values))
 
-    def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "") -> None:
+    def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "", printed: Printed | None = None) -> None:
         world, settings = self.world, machine.settings
         origin = [world.snapshot] if source != "archive" else world.bucket.flags if world.bucket else ["--archive", settings["archive-dir"]]
         if None in origin or machine.is_etcd:
             return
         cluster = {"initial-cluster": world.listed(names.split(",")), "initial-cluster-token": "restored-" + token}
-        done = world.ctl([], "snapshot", "restore", *origin, "--data-dir", machine.data, "--name", settings["name"], "--initial-advertise-peer-urls",
-                         machine.url, *("--%s=%s" % pair for pair in cluster.items()), *["--" + option] * bool(option), about=machine)
+        done = self._on_directory(machine, printed, "snapshot", "restore", *origin, "--name", settings["name"], "--initial-advertise-peer-urls",
+                                  machine.url, *("--%s=%s" % pair for pair in cluster.items()), *["--" + option] * bool(option))
         if done.returncode == 0:
             # The servers' token names the cluster in a bucket, so there it stays constant.
             settings.update({"initial-cluster": cluster["initial-cluster"]} if world.bucket else cluster)
@@ -469,8 +508,9 @@ class Operator:
             self.world.bucket.configure(machine.name, key)
             self.world.note_archive_change()
 
-    def choose(self, directory: str) -> bool:
-        done = self.world.ctl([], "snapshot", "choose", *self.world.bucket.flags, directory)
+    def choose(self, printed: Printed, machine: Machine) -> bool:
+        """Only advice leads to it."""
+        done = self._paste(printed, machine)
         self.world.note_archive_change()
         return done.returncode == 0
 
@@ -556,12 +596,12 @@ class Operator:
                 f.seek(0)
                 f.write(content.replace(INTACT, ROTTEN))
 
-    def undo(self, machine: Machine, option: str = "--discard-writes") -> None:
+    def undo(self, machine: Machine, option: str = "--discard-writes", printed: Printed | None = None) -> None:
         """With --discard-writes, this is an unprompted deletion."""
         world = self.world
         invariants.check_survival(world, "although the operator has not deleted it")
         before = writes_in(machine.data)
-        if world.ctl([], "undo-takeover", "--data-dir", machine.data, *option.split(), about=machine).returncode != 0 or machine.is_running:
+        if self._on_directory(machine, printed, "undo-takeover", *option.split()).returncode != 0 or machine.is_running:
             return
         if option:
             invariants.give_up_last_copies(world, before - writes_in(machine.data))

@@ -25,6 +25,7 @@ import advice
 import archives
 import invariants
 import progress
+import rewinds
 from actions import Operator
 from invariants import Violation
 from plan import Plan, generate, is_archive_seed
@@ -70,6 +71,9 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
         elif step.startswith("recover"):
             world.note(step)
             progress.recover(operator, step.split()[1].split(","))
+        elif step.startswith("rewind"):
+            world.note(step)
+            rewinds.rewind(operator, step.split()[1])
         else:
             operator.perform(step)
     invariants.check_survival(world, "although the operator has not deleted it")
@@ -106,7 +110,7 @@ def run(options: Options, plan: Plan, keep: str | None) -> Outcome:
             logs = tempfile.mkdtemp(prefix=(violation.kind if violation else "ok") + ".", dir=keep)
             shutil.copytree(os.path.join(top, "logs"), logs, dirs_exist_ok=True)
             if violation:
-                shutil.move(world.storage, logs)
+                shutil.move(world.storage, os.path.join(logs, "storage"))
     summary = "%d steps, %d writes, %.0f s" % (len(done), len(world.acknowledged), time.monotonic() - world.began)
     return Outcome(Plan(plan.setup, done), violation, summary, logs, options.slowdown)
 

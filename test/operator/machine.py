@@ -17,6 +17,7 @@ from typing import Any
 from node import Node, kill_together
 
 PASSWORD = "secret"
+STORAGE = "it's $storage"      # a printed command must quote it
 REQUEST_TIMEOUT = 3.0
 RECOVERED = "recovered the WAL"
 STARTED = RECOVERED + "|waiting to start"       # a member without a leader does not respond
@@ -58,7 +59,7 @@ class Machine(Node):
         os.makedirs(os.path.join(top, "logs", name))
         super().__init__(program, directory=os.path.join(top, "logs", name), start=False)
         self.name = name
-        self.data = os.path.join(top, "storage", name)
+        self.data = os.path.join(top, STORAGE, name)
         self.url = "%s://127.0.0.1:%d" % (scheme, self.peer)
         self.settings: dict[str, Any] = {}
         self.has_config_file = False
@@ -233,7 +234,7 @@ class Witness(Node):
     def __init__(self, program: str, top: str, scheme: str) -> None:
         os.makedirs(os.path.join(top, "logs", "witness"))
         super().__init__(program, directory=os.path.join(top, "logs", "witness"), start=False)
-        self.data = os.path.join(top, "storage", "witness")
+        self.data = os.path.join(top, STORAGE, "witness")
         self.url = "%s://%s" % (scheme, self.endpoint)
 
     def argv(self) -> list[str]:

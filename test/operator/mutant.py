@@ -54,6 +54,13 @@ class Mutant:
         script.chmod(0o700)
         self.argv.append("--rclone-program=%s" % script)
 
+    def filter_log(self, expression: str) -> None:
+        """The output goes through sed, which is no child of the program."""
+        readable, writable = os.pipe()
+        subprocess.run(["sh", "-c", 'exec 3<&0; sed -uE "$0" <&3 &', expression], stdin=readable, check=True)
+        for descriptor in 1, 2:
+            os.dup2(writable, descriptor)
+
     # ---- mutations ----
 
     def set_aside_deletes(self) -> None:
@@ -153,6 +160,14 @@ class Mutant:
     def choice_does_nothing(self) -> None:
         if "choose" in self.argv:
             sys.exit(0)
+
+    def choices_are_swapped(self) -> None:
+        if self.is_server:
+            self.filter_log(r'/keep-other-command":/s/("keep-this-command":"[^"]* )([^ "]+)(","keep-other-command":"[^"]* )([^ "]+)/\1\4\3\2/')
+
+    def advice_lacks_directory(self) -> None:
+        if self.is_server:
+            self.filter_log("s/(rusdctl [a-z -]+) --(archive|data-dir)=[^`]*`/\\1`/g")
 
     def follow_copies_nothing(self) -> None:
         """Like the real command, it reports progress periodically until SIGTERM."""

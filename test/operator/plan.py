@@ -327,6 +327,8 @@ def generate_for_archive(chooser: random.Random, has_rclone: bool) -> Plan:
         steps += with_mistakes(chooser, getattr(procedures, name)(), mistake_rate)
         steps += chooser.choice([["audit"], ["audit"], ["write", "spot-audit"], ["write"]])
         steps += chooser.choice([[], ["obey %d" % chooser.randrange(6), "write"], [recover]])
+    # Its draw comes last, so that it changes no other step of a seed.
+    steps[1:1] = procedures.maybe(["rewind " + chooser.choice(["gap", "level", "time"])])
     return Plan(setup, steps + [recover] * (steps[-1] != recover) + ["audit"])
 
 

@@ -18,11 +18,13 @@ import invariants
 from actions import Operator
 from copies import writes_in
 from machine import Machine
+from printed import commands_in, prose_of
 from world import World
 
 ATTEMPTS = 3                    # of each remedy for each machine: it may work only after another one
 NO_LEADER = "etcdserver: no leader"
-DIRECTORY = r"\d{8}-[0-9a-f]{16}-[0-9a-f]{16}"
+COMMANDS_MAX = 3                # printed commands on one machine until the cluster serves
+CHOICE_IS_DUE = "two current histories|a copy of this cluster has written|has replaced this one"
 
 
 def has_data(machine: Machine) -> bool:
@@ -70,13 +72,6 @@ def start_anew(operator: Operator, machine: Machine, message: str) -> None:
         correct_flags(operator, machine, message)
 
 
-def bootstrap(operator: Operator, machine: Machine, message: str) -> None:
-    named = re.search(r"rusdctl bootstrap on (m\d)", message)
-    for member in members(operator.world):
-        if member.settings["name"] == named[1] if named else member is machine:
-            operator.bootstrap(member)
-
-
 def remove_in_etcd(operator: Operator, machine: Machine, message: str) -> None:
     """Removes all other members with etcd's --force-new-cluster, which needs no quorum, and repeats the takeover."""
     world = operator.world
@@ -98,14 +93,26 @@ def remove_in_etcd(operator: Operator, machine: Machine, message: str) -> None:
         operator.take_over(survivor)
 
 
+def restore_from_removed(operator: Operator, machine: Machine, message: str) -> None:
+    """The only survivor was removed from its cluster."""
+    if has_data(machine) and operator.save_stopped(machine, commands_in(message, "snapshot save")[0]):
+        operator.set_aside(machine, commands_in(message, "set-aside")[0])
+        advice.restore(operator, machine, "restore that snapshot")
+
+
+def stop_copy(operator: Operator, machine: Machine, message: str) -> None:
+    operator.stop(operator.world.lab)
+    operator.start(machine)
+
+
 def take_over(operator: Operator, machine: Machine, message: str) -> None:
     operator.take_over(machine)
 
 
 def choose_newest(operator: Operator, machine: Machine, message: str) -> None:
     """No member has data, and the message lists the bucket's rival histories."""
-    if named := re.findall(DIRECTORY, message.partition("snapshot choose")[2]) or re.findall(DIRECTORY, message):
-        operator.choose(max(named))
+    if commands := advice.printed_in(operator.world, machine, message, "snapshot choose"):
+        operator.choose(max(commands, key=lambda command: command.text), machine)
         advice.restart(operator, machine)
         operator.settle()
 
@@ -118,9 +125,9 @@ def retarget(operator: Operator, kind: str, value: str | None = None) -> None:
 
 
 def stop_before_gap(operator: Operator, machine: Machine, message: str) -> None:
-    """Only if the operator has made the gap."""
-    if operator.world.has_broken_archive:
-        retarget(operator, "revision", re.search(r"--restore-to-revision (\d+)", message)[1])
+    """Only if the operator has made the gap.  For an ambiguous time, the last alternative keeps the most writes."""
+    if operator.world.has_broken_archive or "the target time is ambiguous" in message:
+        retarget(operator, "revision", re.findall(r"--restore-to-revision (\d+)", message)[-1])
 
 
 def drop_target(operator: Operator, machine: Machine, message: str) -> None:
@@ -159,29 +166,32 @@ def give_up_bucket(operator: Operator, machine: Machine, message: str) -> None:
         advice.restart(operator, machine)
         operator.settle()
         world.watch(lambda: not machine.is_running or machine.has_store() or "has no data" in machine.conditions(), world.options.patience / 4)
-        if "repair the archive" in (machine.conditions() if machine.is_running else "".join(machine.recent_log())):
+        if "#archive-fault" in (machine.conditions() if machine.is_running else "".join(machine.recent_log())):
             replace_bucket(operator)
 
 
 # Messages that match etcd's cannot name a command.  They get the manual's procedure.
 REMEDIES: list[tuple[str, advice.Remedy]] = [
     (r"--take-over-etcd", take_over),
+    (r"a copy of this data directory is in use", stop_copy),
+    (r"^Error: .*#force-removed", restore_from_removed),
     (r"--force-new-cluster is still set", advice.unflag),
     (r"rusdctl snapshot choose\)", advice.choose),
     (r"ran at the same time|another --initial-cluster-token.*snapshot choose|give up all other writes", choose_newest),
     (r"--restore-to-revision \d", stop_before_gap),
-    (r"(drop|remove) the target|old enough|or a recovery target", drop_target),
+    (r"#target-blocked", advice.set_aside),
+    (r"(drop|remove) the target(?!.*#target-blocked)|old enough|or a recovery target", drop_target),
     (r"remove its file earlier-cluster", forget_earlier_cluster),
-    (r"--name|--initial-cluster(-token)?\b(?!-)|--members-file|does not respond|initial cluster", correct_flags),
+    (r"--name(?!=)|--initial-cluster(-token)?\b(?![-=])|--members-file|does not respond|initial cluster", correct_flags),
     (r"volume", mount_volume),
-    (r"rusdctl force-new-cluster|" + NO_LEADER, advice.force),
+    (r"`rusdctl force-new-cluster|" + NO_LEADER, advice.force),
     (r"rusdctl undo-takeover", advice.undo_takeover),
     (r"in etcd|etcdctl member remove|(run|start) etcd|a takeover needs the data", remove_in_etcd),
     (r"rusdctl snapshot restore|restore a backup|--restore-from-archive can restore", advice.restore),
     (r"rusdctl set-aside|permanently removed", advice.set_aside),
     (r"--allow-bootstrap|cannot fetch cluster info", start_anew),
-    (r"rusdctl bootstrap", bootstrap),
-    (r"repair the archive", give_up_bucket),
+    (r"run `rusdctl bootstrap", advice.bootstrap),
+    (r"#archive-fault", give_up_bucket),
 ]
 
 
@@ -217,8 +227,24 @@ def end_faults(operator: Operator) -> None:
             operator.take_over(machine)
 
 
+def check_few_commands(world: World, begin: int) -> None:
+    for machine in world.production:
+        commands = [text for where, text in world.pasted[begin:] if where is machine]
+        if len(commands) > COMMANDS_MAX:
+            raise invariants.Violation("advice-returns", "%s still needs advice after %s" % (machine.name, "; ".join(commands)), True)
+
+
+def check_gone(world: World, machine: Machine, message: str) -> None:
+    """The operator has run the command in this message, and sees it again."""
+    def is_gone() -> bool:
+        return bool(world.serving()) or (machine, prose_of(message)) not in ((m, prose_of(text)) for m, text in complaints(world))
+    if machine.is_running and not world.watch(is_gone, world.options.patience):
+        raise invariants.Violation("advice-returns", "%s repeats advice that was followed: %s" % (machine.name, message), True)
+
+
 def recover_service(operator: Operator) -> None:
-    world = operator.world
+    world, first_command = operator.world, len(operator.world.pasted)
+    followed: set[tuple[Machine, str]] = set()
     attempts: collections.Counter[tuple[advice.Remedy, Machine]] = collections.Counter()
 
     def serves() -> bool:
@@ -245,21 +271,35 @@ def recover_service(operator: Operator) -> None:
             raise invariants.Violation("stuck", "no member serves, and no advice is left to follow:" + "".join(
                 "\n%s: %s" % (machine.name, message.strip()) for machine, message in complaints(world)), True)
         remedy, machine = choice = min(found, key=attempts.__getitem__)
+        if (machine, found[choice]) in followed:
+            followed.remove((machine, found[choice]))
+            check_gone(world, machine, found[choice])
+            continue
         attempts[choice] += 1
+        commands = len(world.pasted)
         world.note("    %s for %s: %s" % (remedy.__name__, machine.name, found[choice].strip()))
         before = launches(), world.accepted_commands, dict(machine.settings)
         remedy(operator, machine, found[choice])
+        if len(world.pasted) > commands and "waiting for other members" in found[choice]:
+            followed.add((machine, found[choice]))
+        check_few_commands(world, first_command)
         if before != (launches(), world.accepted_commands, machine.settings):
             start_members(operator)
             world.watch(lambda: serves() or not world.running(), 3 * attempts[choice])
+
+
+def check_chosen(world: World, machine: Machine) -> None:
+    if not world.watch(lambda: not re.search(CHOICE_IS_DUE, machine.conditions()), world.options.patience, archives.POLL_SECONDS):
+        raise invariants.Violation("advice-returns", "after %s, %s reports: %s" % (world.pasted[-1][1], machine.name, machine.conditions()), True)
 
 
 def repair_archive(operator: Operator, machine: Machine) -> None:
     """The archive conditions refer to the server log.  A restart ends the pause between two backups that replace lost files."""
     log = "\n".join(machine.recent_log())
     operator.world.note("    repairing the archive of %s: %s" % (machine.name, machine.conditions().strip()))
-    if "rusdctl snapshot choose" in log and machine.reports("archive-stopped|archive-failing"):
-        advice.choose(operator, machine, log)
+    if commands_in(log, "snapshot choose") and machine.reports("archive-stopped|archive-failing"):
+        if advice.choose(operator, machine, log):
+            check_chosen(operator.world, machine)
     elif re.search("(new|another|empty) --archive-dir|to start a new archive", log):
         advice.new_archive(operator, machine, log)
     elif "give a new password an empty location" in log and not operator.world.bucket.files():

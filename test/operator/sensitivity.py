@@ -43,6 +43,8 @@ ROWS = [
     ("off-target", "target_ignored", BUCKET + "mark; audit; wipe m1; target revision; start m1; settle; write"),
     ("passed-over", "used_target_applies_again", BUCKET + "mark; audit; wipe m1; target time; start m1; settle; audit; wipe m1; start m1; settle; write"),
     ("unprotected", "choice_does_nothing", BUCKET + REVERT + "recover m1"),
+    ("advice-returns", "choices_are_swapped", BUCKET + "snapshot; audit; stop m1; set-aside m1; restore m1 snapshot 1 m1; start m1; write; recover m1"),
+    ("bad-advice", "advice_lacks_directory", "members=1 state=new archive=yes: audit; wipe m1; recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
     ("repeated", "restored_standby_never_bumps", "members=1 state=new standby=archived: follow; crash m1; switch lost; restore-standby; switch lost"),
@@ -79,7 +81,7 @@ def test_mutation(program, directory, kind, mutation, plan):
         script.chmod(0o700)
     Path(directory, "rusd_waldump").symlink_to(Path(options.programs, "rusd_waldump"))
     options.programs = str(directory)
-    if kind in ("unarchived", "not-started", "not-stopped", "stuck", "unprotected"):
+    if kind in ("unarchived", "not-started", "not-stopped", "stuck", "unprotected", "advice-returns"):
         options.patience = PATIENCE
     outcome = fuzz.run(options, Plan.parse(plan), directory)
     check(outcome.violation, "the mutation was not caught: %s" % outcome.logs)

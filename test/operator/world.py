@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from bucket import REMOTE, Bucket
 from copies import writes_in
-from machine import PASSWORD, Machine, Volume, Witness
+from machine import PASSWORD, STORAGE, Machine, Volume, Witness
 from node import PATIENCE, SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
 from plan import MACHINES
 from renewals import Certificates
@@ -63,7 +63,7 @@ class Mark:
 class World:
     def __init__(self, options: Options, setup: dict[str, str], top: str) -> None:
         self.options, self.setup, self.top = options, setup, top
-        self.storage, self.scratch = os.path.join(top, "storage"), os.path.join(top, "scratch")
+        self.storage, self.scratch = os.path.join(top, STORAGE), os.path.join(top, "scratch")
         os.makedirs(self.storage)
         os.makedirs(self.scratch)
         self.server = os.path.join(options.programs, "rusd")
@@ -111,6 +111,7 @@ class World:
         self.promoted_at: int | None = None                 # the standby's revision at its first promotion
         self.seen_on_standby = 0                            # the highest revision that it has acknowledged since the last follow
         self.accepted_commands = 0
+        self.pasted: list[tuple[Machine | None, str]] = []      # printed commands that have had an effect, and where
         for machine in self.machines.values():
             self.configure(machine)
 
@@ -229,13 +230,26 @@ class World:
         self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
         return done
 
-    def ctl(self, endpoints: list[Machine], *words: str, about: Machine | None = None) -> subprocess.CompletedProcess[str]:
-        """Runs rusdctl.  The operator keeps the output of a failure as advice."""
-        done = self.run_ctl(endpoints, *words, environment=self.bucket and self.bucket.configure("operator"))
+    def run_shell(self, command: str) -> subprocess.CompletedProcess[str]:
+        """The shell has the operator's credentials, and an endpoint so that nothing ever uses the default one."""
+        environment = {**os.environ, **(self.bucket.configure("operator") if self.bucket else {}), "RUSDCTL_ENDPOINTS": self.lab.endpoint,
+                       "PATH": self.options.programs + ":" + os.environ["PATH"]}
+        if "password" in self.setup:
+            environment["RUSDCTL_USER"] = "root:" + PASSWORD
+        done = subprocess.run(["bash", "-c", command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch, env=environment)
+        self.note("    $ %s: status %d: %s" % (command, done.returncode, done.stdout.strip()[-600:]))
+        return done
+
+    def heed(self, done: subprocess.CompletedProcess[str], about: Machine | None) -> subprocess.CompletedProcess[str]:
+        """The operator keeps the output of a failure as advice."""
         self.accepted_commands += done.returncode == 0
         if done.returncode not in (0, EXIT_USAGE):
             self.messages.append((about, done.stdout))
         return done
+
+    def ctl(self, endpoints: list[Machine], *words: str, about: Machine | None = None) -> subprocess.CompletedProcess[str]:
+        return self.heed(self.run_ctl(endpoints, *words, environment=self.bucket and self.bucket.configure("operator")), about)
 
     def frozen(self) -> contextlib.AbstractContextManager[None]:
         """Keeps the servers from moving a write between files during a search."""

@@ -2,7 +2,8 @@
 
 A block marked "sh" is run by the shell, its exports count for those behind it; "sh node1 node2" is run on these machines, one after the other, each being
 NODE there: a command that begins with rusd starts the server.  <!-- test: kill node2 --> is what the text around it says has happened.
-<!-- test: wait --> waits until three members are ok.  "rusd FLAGS ..." starts or restarts a member with the last full command line that
+<!-- test: wait N --> waits until N voters are ok, by default three, and so does a comment "# wait until ... ok" in a block.
+"rusd FLAGS ..." starts or restarts a member with the last full command line that
 was given for NODE, and these flags added or changed.  <!-- test: run PAGE#ANCHOR --> runs a section that the text refers to.
 
 test/cluster/operators.py
@@ -29,7 +30,18 @@ PAGES = ("cluster.md", "backup.md", "disaster-recovery.md", "reference/tls.md", 
 WITNESS = "Two members and a witness"
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
-WAIT = "```sh\nuntil [ $(rusdctl endpoint status --cluster -w table | grep -c ' ok |') = 3 ]; do sleep 1; done\n```"
+WAIT = "until [ $(rusdctl endpoint status --cluster -w table | grep -v ' learner |' | grep -c ' ok |') = %s ]; do sleep 1; done"
+VOTERS = {"the member is": 1, "both members are": 2, "all members are": 3}
+
+# Nothing shows for how long the voters have been connected.  So, as cluster.md advises, a change is repeated after this one refusal.
+MEMBER_CHANGE = re.compile(r"^(?=rusdctl member (?:add|remove) )", re.M)
+WHEN_CONNECTED = """when_connected() {
+    until said=$("$@" 2>&1); do
+        echo "$said" | grep 'etcdserver: unhealthy cluster' || { echo "$said"; return 1; }
+        sleep 1
+    done
+}
+"""
 
 # The target of a live migration, for which the page refers to cluster.md.
 NEW_CLUSTER = """```sh new1 new2 new3
@@ -134,7 +146,7 @@ class Machines:
                 check(machine, "a server outside of any machine: %s" % part)
                 self.start(machine, part)
             elif part.strip():
-                self.shell(part)
+                self.shell(WHEN_CONNECTED + MEMBER_CHANGE.sub("when_connected ", part) if MEMBER_CHANGE.search(part) else part)
 
     def kill(self, machine: str) -> None:
         server = self.running.pop(machine)
@@ -186,8 +198,9 @@ def read(name: str) -> str:
         heading = re.search(r"^(##+) %s$" % anchor.replace("-", "[ -]"), text, re.M | re.I)
         check(heading, "there is no section " + name)
         text = re.split(r"\n(?=#{2,%d} )" % len(heading[1]), text[heading.start():])[0]
-    text = text.replace("<!-- test: bootstrap new -->", NEW_CLUSTER).replace("<!-- test: wait -->", WAIT)
-    text = text.replace("# wait until all members are ok", WAIT.split("\n")[1])
+    text = text.replace("<!-- test: bootstrap new -->", NEW_CLUSTER)
+    text = re.sub(r"<!-- test: wait ?(\d?) -->", lambda found: "```sh\n%s\n```" % (WAIT % (found[1] or 3)), text)
+    text = re.sub(r"^# wait until (.*) ok$", lambda found: WAIT % VOTERS[found[1]], text, flags=re.M)
     return re.sub(r"<!-- test: run (\S+) -->", lambda found: read(found[1]), text)
 
 

@@ -105,7 +105,7 @@ def follow_page(shell, minio, name):
 def test_page(shell, minio):
     node = shell.node
     follow_page(shell, minio, "backup.md")
-    follow_page(shell, minio, "reference/bucket.md")
+    follow_page(shell, minio, "reference/backup.md")
     refuses_wrong_password(shell, "safe2")
     stored = [json.loads(line) for line in shell.run("mc stat --json --recursive store/backups/shop/").splitlines()]
     assert stored and all("aws:kms" in one["metadata"].values() and "." not in one["name"] for one in stored)

@@ -11,7 +11,7 @@ PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rf
 
 server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build)
+world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: server-programs test-programs world-programs large-programs
 

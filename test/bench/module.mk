@@ -58,3 +58,8 @@ $(BUILD)/test/bench/bench_turn: $(BUILD)/test/bench/bench_turn.o $(BUILD)/librus
 # What watches cost the applier.
 $(BUILD)/test/bench/bench_interest: $(BUILD)/test/bench/bench_interest.o $(BUILD)/librusd.a
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
+
+# CI builds them all, because they seldom run.
+bench-programs: $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff $(basename $(notdir $(wildcard test/bench/bench_*.c)))) \
+	$(BUILD)/test/unit/bench_store
+.PHONY: bench-programs

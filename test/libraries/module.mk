@@ -14,6 +14,8 @@ build/libraries/%/.installed:
 	micromamba create -q -y --no-deps --override-channels -c conda-forge -r '$(CURDIR)/$(@D).cache' -p '$(CURDIR)/$(@D)' $(subst -,==,$*)
 	@rm -rf $(@D).cache
 	@touch $@
+current-libraries: $(CURRENT_PREFIXES:%=%/.installed)
+.PHONY: current-libraries
 
 ifdef LIBRARIES
 # The packages have no static libraries.

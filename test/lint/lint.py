@@ -14,6 +14,8 @@ import source
 from node import missing
 
 TIDY_PARTS = 8                  # so that all cores share the work
+# Those of the shards, and those for debugging.  clang-tidy reports clang's warnings for all files of the plain build.
+VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "INJECT=1", "FAULTS=1", "CC=clang ASAN=1 FUZZ=1", "LIBRARIES=1"]
 
 pytestmark = [pytest.mark.quick, pytest.mark.busy, pytest.mark.plain]
 
@@ -52,6 +54,25 @@ def test_circles(run_tap, flags, build):
 def test_clang_tidy(flags, part):
     for define, pattern in (([], r"^(src/backend|test)/.*\.c$"), (["-DFRONTEND"], r"^src/bin/.*\.c$")):
         run("clang-tidy", "--quiet", *source.files(pattern)[part::TIDY_PARTS], "--", *flags.split(), *define)
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_variant(run_tap, pytestconfig, variant):
+    if "CC=clang" in variant and not shutil.which("clang"):
+        missing("clang")
+    if variant == "LIBRARIES=1" and subprocess.run(["make", "-q", "current-libraries"]).returncode != 0:
+        missing("a current OpenSSL (make current-libraries)")
+    run_tap("test/lint/variants", pytestconfig.option.build, *variant.split())
+
+
+@pytest.mark.parametrize("path", ["test/kubernetes/corpus/stand_in.c", "test/operator/wrongclock.c"])
+def test_program_that_make_does_not_build(path):
+    run("gcc", "-Wall", "-Wextra", "-c", "-o", os.devnull, path)
+
+
+def test_javascript():
+    for path in source.files(r"^test/.*\.js$"):
+        run("node", "--check", path)
 
 
 @pytest.mark.parametrize("name", ["layers", "calls", "libraries", "length", "style", "references", "prose", "starts"])

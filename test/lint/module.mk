@@ -20,6 +20,10 @@ $(BUILD)/lint-flags: $(FLAGS_FILE)
 	@echo '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' >$@
 lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H) $(DICTIONARY_INC)
 
+# For test/lint/variants.
+show-compiler:
+	@echo '$(CC) $(BASE_CFLAGS) -I$(BUILD)/gen/proto $(CFLAGS) $(SANITIZE)'
+
 shape: $(PROTO_H) $(COMPLETIONS_H) $(GITSHA) $(DICTIONARY_INC)
 	@test/lint/shape '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' $(CC)
 
@@ -30,4 +34,4 @@ lint-update:
 format:
 	find src test -name '*.[ch]' ! -name '*list.h' | xargs clang-format -i
 
-.PHONY: docs lint-programs shape lint-update format
+.PHONY: docs lint-programs show-compiler shape lint-update format

@@ -45,6 +45,11 @@ $(BUILD)/test/sim/archive_simulator: $(patsubst %.c,$(BUILD)/%.o,$(wildcard test
 
 SIM_PROGRAMS := $(addprefix $(BUILD)/test/sim/,simulator archive_simulator test_wal_crash test_raft_core test_raft_scenarios)
 
+# Simulators replace parts of the server, so injection points can break their linking.  Otherwise only one shard would notice.
+inject-simulators: inject-build
+	+@$(if $(INJECT),,$(MAKE) --no-print-directory INJECT=1 $(SIM_PROGRAMS:$(BUILD)/%=$(BUILD)-inject/%))
+.PHONY: inject-simulators
+
 # The programs that catch mutations, in the build that has them.
 MUTATION_UNITS := $(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt))
 faults-build:

@@ -9,11 +9,12 @@ build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)
 # Debian's Python has the gRPC modules.
 PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
+quick-programs: all unit-programs
 server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
 world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
 large-programs: all $(BUILD)/test/bench/load
-.PHONY: server-programs test-programs world-programs large-programs
+.PHONY: quick-programs server-programs test-programs world-programs large-programs
 
 # OpenTelemetry's protocol definitions, in the last version for protobuf 3.  Tests that lack them are skipped.
 otlp: build/otlp/opentelemetry
@@ -35,7 +36,7 @@ REST := --tiers=smoke,slow
 BASELINE_SERVER = build/released/rusd-$(shell printf %.7s '$(or $(BASELINE),$(LAST_RELEASE))')
 
 # ---- tiers ----
-$(call suite, check,        test-programs,   --tiers=quick)
+$(call suite, check,        quick-programs,  --tiers=quick)
 $(call suite, check-smoke,  test-programs,   --tiers=smoke)
 $(call suite, check-rest,   world-programs,  $$(REST))
 $(call suite, check-world,  world-programs,  )

@@ -135,7 +135,7 @@ def server(node):
     return node
 
 
-@pytest.mark.parametrize("kills", amounts("KILLS", quick=30, slow=270, long=10000))
+@pytest.mark.parametrize("kills", amounts("KILLS", smoke=30, slow=270, long=10000))
 def test_backends_die(server: Node, kills: int, seed: int) -> None:
     chooser = random.Random(seed)
     steady = [Steady(i, server.endpoint) for i in range(STEADY)]

@@ -221,13 +221,13 @@ def is_rusd(server):
 
 
 @pytest.mark.inject
-@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+@pytest.mark.parametrize("tier", lengths("smoke", "slow", "long"))
 def test_three_members(server, waldump, build, seed, tier):
     plan, rusd = Plan(tier, build, seed), is_rusd(server)
     run_chaos(server, plan, plan.select(ANY_SERVER + (PROCESSES + INJECTED if rusd else [])), waldump=waldump if rusd else None)
 
 
-@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+@pytest.mark.parametrize("tier", lengths("smoke", "slow", "long"))
 def test_two_members_and_a_witness(server, build, seed, tier):
     if not is_rusd(server):
         pytest.skip("only rusd has witnesses")

@@ -17,7 +17,7 @@ from node import check
 from tiers import amounts
 from wgl import Revisions, Undecided, Values, linearizable
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # The search cannot see these faults.  They concern serializable reads, failed operations, and revisions that only the log has.
@@ -148,7 +148,7 @@ def spoil(chooser: random.Random, ops: list[Op], log: Log) -> None:
 
 
 @pytest.mark.busy
-@pytest.mark.parametrize("count", amounts("HISTORIES", quick=1500, long=20000))
+@pytest.mark.parametrize("count", amounts("HISTORIES", smoke=1500, long=20000))
 def test_by_lot(count: int, seed: int) -> None:
     """For random histories the linear checker and the search that knows the log agree.  The search that knows only values accepts whatever they
     accept."""

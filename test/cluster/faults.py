@@ -22,11 +22,11 @@ from node import children_of, kill_together, send
 from tiers import TIERS, tier_marks
 
 Rule = tuple[str, str, dict[str, Any]]
-SECONDS = {"quick": 5, "slow": 60, "long": 1800}
+SECONDS = {"smoke": 5, "slow": 60, "long": 1800}
 
 
 def lengths(*tiers):
-    """Returns the test parameter for Plan.  Sanitizers run the slow tier, because the quick one lacks most kinds of faults."""
+    """Returns the test parameter for Plan.  Sanitizers run the slow tier, because the smoke tier lacks most kinds of faults."""
     if os.environ.get("CHAOS"):
         return [pytest.param("slow", marks=[getattr(pytest.mark, tier) for tier in TIERS], id=os.environ["CHAOS"])]
     return [pytest.param(tier, marks=tier_marks(tier, tier == "slow")) for tier in tiers]
@@ -37,7 +37,7 @@ class Plan:
 
     def __init__(self, tier, build, seed):
         self.seconds = float(os.environ.get("CHAOS") or SECONDS[tier] / (10 if "-asan" in build else 1))
-        self.only = os.environ.get("KINDS") or ("isolate,kill-node" if tier == "quick" else None)
+        self.only = os.environ.get("KINDS") or ("isolate,kill-node" if tier == "smoke" else None)
         self.seed = seed
 
     def select(self, kinds):

@@ -215,7 +215,7 @@ def test_etcd_agrees_with_the_model(ctl, etcd, seed):
 
 # ---- output ----
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_bursts_and_escapes(store):
     put_all(store.client, ((b"jobs/%d" % i, b"secret") for i in range(100)))
     store.client.put(b"jobs/\n\x1b\xff", b"\x1b[2J")
@@ -246,7 +246,7 @@ def test_bursts_and_escapes(store):
     assert done.stdout == "" and all(text in done.stderr for text in ("back to revision 11", "--auto-compaction-retention", "--archive", "may be missing"))
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_bad_arguments(store):
     for words in ([], [""], ["a", "b", "c"], ["b", "a"], ["a", "b", "--prefix"], ["a", "--all"], ["a", "--match=a"], ["--match="], ["--match=a["],
                   ["--match=a\\"], ["--match=[z-a]"], ["--match=[[:digit:]]"], ["a", "--since="], ["a", "--archive="], ["a", "--since=2026-02-30T00:00:00Z"],

@@ -133,7 +133,7 @@ def archiving(ctl, program, path, is_remote=False):
 
 # ---- plans and sources ----
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_actions_and_undo(store, tmp_path):
     store.put_leased(b"k/lock", b"secret")
     words = ["k/", "--prefix", store.fill({b"k/\n\x1b\xff": b"", b"k/same": b"secret", b"k/changed": b"secret", b"k/taken": b"secret", b"l": b"secret"})]
@@ -253,7 +253,7 @@ def test_lower_server_limits(store):
 
 # ---- failures ----
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_concurrent_write(store, tmp_path):
     words = store.lose()
     store.fill({b"jobs/2": b"wrong", b"jobs/3": b"wrong", b"jobs/new": b"wrong"})
@@ -468,7 +468,7 @@ def test_standby(store, program, directory):
 
 # ---- mistakes ----
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_empty_selection(store, tmp_path):
     target = store.lose()[-1]
     too_late = store.fill({b"jbos/new": b""})
@@ -479,7 +479,7 @@ def test_empty_selection(store, tmp_path):
     store.refuses("future revision", "--all", "--to-revision=1000")
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_unset_variables_and_wrong_options(store):
     target = store.lose()[-1]
     for text, *words in (("use --all", "", "--prefix", target), ("use --all", "jobs/", "", "--prefix", target), ("or --all", "--prefix", target),
@@ -491,7 +491,7 @@ def test_unset_variables_and_wrong_options(store):
     assert store.content() == JOBS
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_totals_by_segment(store):
     target = store.fill(dict.fromkeys([b"tenant1", b"tenant1/a", b"tenant1/b/c", b"tenant10/a", b"tenant1x", b"tenant2/a"], b""))
     store.delete(b"tenant1/", b"tenant10")
@@ -519,7 +519,7 @@ def test_backup_without_cluster_id(store, etcd, tmp_path):
     assert "Source: cluster unknown" in done.stdout and "records no cluster ID" in done.stderr and store.content() == JOBS
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_completion(ctl):
     for words, wanted in ((["reco"], "recover"), (["recover", "--delete-"], "--delete-new"), (["snapshot", "changes", "--times"], "--times")):
         assert subprocess.check_output([ctl, "__complete", *words], text=True).split()[0] == wanted

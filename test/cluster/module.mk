@@ -34,7 +34,7 @@ endef
 # The first release, the last one without history IDs, and the last one before this version.  -O0 compiles three times as fast.
 LAST_RELEASE := 288c6b6
 RELEASES := $(addprefix build/released/rusd-,$(sort b69914c 5079c60 288c6b6 $(LAST_RELEASE)))
-# Only the slow tier needs these, so make check does not build them.
+# Only the slow tier needs these, so make check-smoke does not build them.
 SLOW_RELEASES := $(addprefix build/released/rusd-,c6ff8e1 f6b53d1)
 build/released/rusd-%:
 	$(call build_release,-O0)

@@ -14,7 +14,7 @@ from node import check
 from past import Event, Past, Session, Spec, Told, judge
 from tiers import amounts
 
-pytestmark = [pytest.mark.busy, pytest.mark.parametrize("count", amounts("PASTS", quick=300, long=20000))]
+pytestmark = [pytest.mark.busy, pytest.mark.parametrize("count", amounts("PASTS", smoke=300, long=20000))]
 
 KEYS = ["%s/%d" % (group, number) for group in "abc" for number in range(4)]
 

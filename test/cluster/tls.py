@@ -26,7 +26,7 @@ from certs import GUIDE, RSA, Authority
 from cluster import Cluster, Member
 from node import DEDICATED, PATIENCE, SLOW_DISK, Client, Node, Tls, change_members, check, error_of, free_ports, wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.pooled]
+pytestmark = [pytest.mark.smoke, pytest.mark.pooled]
 only_rusd = pytest.mark.skipif("not is_rusd(config.option.server or 'rusd')", reason="only for rusd")
 
 SILENT = 5000                   # connections of one client
@@ -673,6 +673,23 @@ def test_peer_names(program: str, files: Files) -> None:
     with peer_node(program, peers, "--peer-cert-allowed-cn=member", "--peer-cert-allowed-hostname=member.example") as node:
         node.launch()
         check(node.wait() != 0, "a node starts with names of both kinds")
+
+
+@pytest.mark.quick
+def test_failover(program: str, files: Files) -> None:
+    """With TLS for clients and peers, two members outlive the leader and keep its writes.  It catches up after a restart."""
+    with Cluster(program, 3, flags=files.flags() + PeerFiles(files).flags(), scheme="https", tls=files.tls(files.client)) as cluster:
+        cluster.start()
+        old = cluster.members[cluster.wait_leader()]
+        Client(old.endpoint, old.tls).put(b"before", b"1")
+        old.stop(signal.SIGKILL)
+        new = cluster.members[cluster.wait_leader()]
+        Client(new.endpoint, new.tls).put(b"after", b"2")
+        cluster.start([old])
+        cluster.hashes_agree()
+        for member in cluster.members.values():
+            found = Client(member.endpoint, member.tls).range(b"a", b"c").kvs
+            assert [(kv.key, kv.value) for kv in found] == [(b"after", b"2"), (b"before", b"1")], member.name
 
 
 def test_members_of_two_authorities(program: str, files: Files) -> None:

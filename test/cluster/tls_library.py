@@ -17,7 +17,7 @@ import pytest
 from certs import RSA, Authority, openssl
 from node import PATIENCE, Node, Tls, check
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 SYSTEM_DEFAULT = "openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=tls\n[tls]\n"
 MODES = ([], ["--max-dedicated-backends", "0"])

@@ -32,7 +32,7 @@ import pytest
 from node import PATIENCE, TOP, Client, Failure, Node, alive, check, children_of, noise, wait_until
 from tiers import amounts
 
-pytestmark = [pytest.mark.inject, pytest.mark.busy]
+pytestmark = pytest.mark.busy
 
 REPLAY = 15 * PATIENCE          # seconds that the log of a long run may take on a busy machine
 
@@ -300,12 +300,10 @@ def replay_log(server: Node) -> None:
           "HashKV before: %s, after the replay: %s" % (before, after))
 
 
-@pytest.mark.parametrize("rounds", amounts("ROUNDS", quick=5, slow=45, long=1000))
-def test_rounds(program, seed, rounds):
+def run_rounds(program: str, seed: int, rounds: int, points: list[str]) -> None:
     """VICTIM selects what is killed: postmaster, all, backend, point, or a kind of essential process."""
     chooser, history, counts = random.Random(seed), History(), collections.Counter()
     rusd = "rusd" in os.path.basename(program)
-    points = injection_points() if rusd else []
     flags = ["--wal-keep-all", "--wal-segment-size=1048576", "--checkpoint-interval=300ms", "--log-level=info"] if rusd else []
     with Node(program, flags) as server:
         for number in range(1, rounds + 1):
@@ -315,3 +313,15 @@ def test_rounds(program, seed, rounds):
         print("# killed: " + ", ".join("%s %d" % x for x in sorted(counts.items())))
         if rusd:
             replay_log(server)
+
+
+@pytest.mark.inject
+@pytest.mark.parametrize("rounds", amounts("ROUNDS", smoke=5, slow=45, long=1000))
+def test_rounds(program, seed, rounds):
+    run_rounds(program, seed, rounds, injection_points() if "rusd" in os.path.basename(program) else [])
+
+
+@pytest.mark.quick
+def test_without_injection_points(program, seed):
+    """Crash recovery of the program that is installed."""
+    run_rounds(program, seed, 5, [])

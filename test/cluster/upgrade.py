@@ -23,7 +23,7 @@ from membership import QUIET, Joiner, add, members, url
 from node import TOP, Client, Node, check, defined, error_of, missing, noise, wait_until
 from writers import Writers, hashes_agree
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 # Commits of the earlier releases that module.mk builds.
 EARLIER = "b69914c"             # feature level 1

@@ -337,7 +337,7 @@ def test_power_loss(program: str, count: int) -> None:
             check(member.logged("discarding a torn write") and has(member, "last"), "%s did not recover" % member.name)
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_rollback(program: str) -> None:
     """The earlier version leaves wal/state stale, and leaves it behind when it moves the WAL."""
     earlier = os.path.join(TOP, "build/released/rusd-" + PREVIOUS)

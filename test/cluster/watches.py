@@ -309,7 +309,7 @@ class Run:
         check(len(missing) * 2 <= len(self.kinds), "these faults had no effect: %s" % ", ".join(missing))
 
 
-@pytest.mark.parametrize("tier", lengths("quick", "slow", "long"))
+@pytest.mark.parametrize("tier", lengths("smoke", "slow", "long"))
 def test_watches_under_faults(server, build, seed, tier):
     plan, rusd = Plan(tier, build, seed), "rusd" in os.path.basename(server)
     kinds = [kind for kind in ANY_SERVER if not issubclass(kind, Links)] + [kind for kind in ANY_SERVER if kind.kind in ("isolate", "delay-one-way")]

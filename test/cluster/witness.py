@@ -225,7 +225,7 @@ def two_go(options: argparse.Namespace, rest: float, election_ms: int, rounds: l
 
 
 @pytest.mark.busy
-@pytest.mark.parametrize("rounds", amounts("TURNS", quick=5, long=240))
+@pytest.mark.parametrize("rounds", amounts("TURNS", smoke=5, long=240))
 def test_any_one_may_go(options, rounds) -> None:
     any_one_may_go(options, rounds, 0.0, FAILOVER_MS)
 

@@ -22,7 +22,7 @@ def setting(target, name):
     return found.group(1) if found else ""
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_corpus(target, build, run_tap):
     run_tap("%s/test/fuzz/%s" % (build, target), "test/fuzz/corpus/" + target)
 

@@ -21,7 +21,7 @@ from kube import extract_released_chart
 from certs import Authority
 from node import SLOW_DISK, TOP, check, missing
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 CHART = TOP + "/contrib/helm"
 # With these values, the chart prints nearly every object and container that it has.

@@ -18,7 +18,7 @@ import alone
 from certs import Authority
 from node import SLOW_DISK, TOP, check, missing, wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain, pytest.mark.alone]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain, pytest.mark.alone]
 
 STAGE = Path(TOP, "contrib/container/Containerfile").read_text().partition(" AS drop-in\n")[2]
 SETTINGS = dict(re.findall(r"^([A-Z]+) (.*)$", STAGE, re.M))

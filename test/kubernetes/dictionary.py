@@ -9,7 +9,7 @@ import pytest
 
 import kubeobjects
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 CREDENTIAL = rb"PRIVATE KEY|eyJ[\w-]{16}"           # the second is the beginning of a JWT
 FORBIDDEN = {"credential": CREDENTIAL + rb"|-----BEGIN|(?i:password|bearer)",

@@ -12,7 +12,7 @@ import pytest
 
 from node import TOP
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 
 def evaluated(expression):

@@ -12,7 +12,7 @@ import pytest
 
 from node import TOP, is_stale_errno
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 SAMPLES = '''
 import subprocess

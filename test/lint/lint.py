@@ -17,7 +17,7 @@ TIDY_PARTS = 8                  # so that all cores share the work
 # Those of the shards, and those for debugging.  clang-tidy reports clang's warnings for all files of the plain build.
 VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "INJECT=1", "FAULTS=1", "CC=clang ASAN=1 FUZZ=1", "LIBRARIES=1"]
 
-pytestmark = [pytest.mark.quick, pytest.mark.busy, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.busy, pytest.mark.plain]
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 
 from node import TOP
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 TREE = {"doc/README.md": "[Guide](guide.md)\n",
         "doc/guide.md": "# A topic\n\nIt prints `applying stands still`:\n\n    D7 KV-1\n",

@@ -24,7 +24,7 @@ from queries import SOURCES, dashboard
 from cluster import Cluster
 from node import PATIENCE, Client, Failure, check, error_of, free_ports, missing, wait_until
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 # What Grafana puts in for its variables: one job, "All" members, a range with several scrapes.
 CHOSEN = {"$job": "kv", "$instance": ".*", "$__rate_interval": "10s"}

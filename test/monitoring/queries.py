@@ -19,7 +19,7 @@ import yaml
 from cluster import Cluster
 from node import TOP, Client, Failure, check, missing, wait_until
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.join(TOP, "contrib", "monitoring")

@@ -57,7 +57,7 @@ ROWS = [
 ]
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_every_check_has_a_mutation():
     kinds = {kind for path in HERE.glob("*.py") for kind in re.findall(r'Violation\("([a-z-]+)"', path.read_text())}
     assert kinds - {"fuzzer-error"} == {kind for kind, _, _ in ROWS}

@@ -17,7 +17,7 @@ import pytest
 from certs import Authority
 from node import PATIENCE, Node, Tls, check
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain, pytest.mark.skipif(os.geteuid() != 0, reason="chroot needs root")]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain, pytest.mark.skipif(os.geteuid() != 0, reason="chroot needs root")]
 
 
 class Folder:

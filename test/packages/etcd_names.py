@@ -16,7 +16,7 @@ import pytest
 
 from node import PATIENCE, TOP, check
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 PREFIX = "/opt/rusd"
 

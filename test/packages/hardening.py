@@ -15,7 +15,7 @@ import pytest
 
 from node import check
 
-pytestmark = [pytest.mark.quick, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
 
 def output(*argv: str | Path) -> str:

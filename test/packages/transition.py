@@ -13,7 +13,7 @@ import pytest
 
 from node import TOP, check
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.smoke
 
 HOLD = "etc/systemd/system/rusd.service.d/hold.conf"
 SETTINGS = "etc/systemd/system/rusd.service.d/00-etcd.conf"

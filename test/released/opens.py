@@ -21,7 +21,7 @@ from cluster import Cluster
 from content import run, told
 from node import Failure, change_members, check, defined, error_of, kill_together
 
-pytestmark = [pytest.mark.quick, pytest.mark.busy]
+pytestmark = [pytest.mark.smoke, pytest.mark.busy]
 
 ARCHIVES = sorted(glob.glob(os.path.join(HERE, "*", "*.tar.xz")))
 SALVAGE_STEP = int(os.environ.get("SALVAGE_STEP") or 11)        # the archives in between are in the slow tier

@@ -20,7 +20,7 @@ def run(command, **environment):
                           env={**{k: v for k, v in os.environ.items() if k != "FAULT"}, "CMOCKA_MESSAGE_OUTPUT": "TAP", **environment})
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_every_mutation_has_a_row():
     known = re.findall(r"^RUSD_FAULT\((\w+),", (HERE / "../../src/include/base/port/faultlist.h").read_text(), re.M)
     assert known and set(known) <= {name for name, _ in ROWS}

@@ -24,27 +24,27 @@ def simulate(build, run_tap):
     return lambda seeds, *mode: run_tap(build + "-faults" * bool(fault) + "/test/sim/simulator", *mode, *arguments(seeds), "--jobs", 1, *fault)
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(50, quick=60, slow=2000, long=10000))
+@pytest.mark.parametrize("seeds", seed_ranges(50, smoke=60, slow=2000, long=10000))
 def test_clusters(simulate, seeds):
     simulate(seeds)
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(200, quick=100, slow=500, long=20000))
+@pytest.mark.parametrize("seeds", seed_ranges(200, smoke=100, slow=500, long=20000))
 def test_disasters(simulate, seeds):
     simulate(seeds, "--disasters")
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(200, quick=40, long=20000))
+@pytest.mark.parametrize("seeds", seed_ranges(200, smoke=40, long=20000))
 def test_repairs(simulate, seeds):
     simulate(seeds, "--repairs")
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(200, quick=100, slow=500, long=10000))
+@pytest.mark.parametrize("seeds", seed_ranges(200, smoke=100, slow=500, long=10000))
 def test_auto(simulate, seeds):
     simulate(seeds, "--auto")
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(200, quick=150, slow=500, long=20000))
+@pytest.mark.parametrize("seeds", seed_ranges(200, smoke=150, slow=500, long=20000))
 def test_liveness(simulate, seeds):
     simulate(seeds, "--liveness")
 
@@ -60,7 +60,7 @@ def test_drawn_options(simulate, seeds):
     simulate(seeds, *options, "--ignore-shares")
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_exceeded_share_fails(build):
     """Single nodes lose their only copy far more often than the stated shares allow."""
     command = [build + "/test/sim/simulator", "--disasters", "--members", "1", "--seeds", "200", "--jobs", "1"]
@@ -68,27 +68,27 @@ def test_exceeded_share_fails(build):
     assert ended.returncode == 1 and "EXCEEDS its share" in ended.stdout and "200 passed" in ended.stdout
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=500, slow=4000, long=100000))
+@pytest.mark.parametrize("seeds", seed_ranges(2000, smoke=500, slow=4000, long=100000))
 def test_archive(build, run_tap, seeds):
     run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=200, long=20000))
+@pytest.mark.parametrize("seeds", seed_ranges(2000, smoke=200, long=20000))
 def test_raft_core(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds))
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(2000, quick=100, long=20000))
+@pytest.mark.parametrize("seeds", seed_ranges(2000, smoke=100, long=20000))
 def test_raft_core_with_lost_logs(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_raft_core", *arguments(seeds), "--lost-logs")
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(10000, quick=1000, long=200000))
+@pytest.mark.parametrize("seeds", seed_ranges(10000, smoke=1000, long=200000))
 def test_wal_crash(build, run_tap, seeds):
     run_tap(build + "/test/sim/test_wal_crash", *arguments(seeds))
 
 
-@pytest.mark.quick
+@pytest.mark.smoke
 def test_scenarios(build, run_tap):
     run_tap(build + "/test/sim/test_raft_scenarios", "--expected", "test/sim/expected", *(["--record"] if os.environ.get("RECORD") else []))
 

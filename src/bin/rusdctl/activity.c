@@ -452,13 +452,6 @@ run_activity(int argc, char **argv)
 
 /* ==== cancel ==== */
 
-/* NotFound only says that one member does not have the request. */
-static bool
-is_not_found(const char *error)
-{
-	return strstr(error, "code = NotFound") != NULL;
-}
-
 /* Tries each member in turn, because an ID does not identify its member. */
 static int
 end_by_ids(int argc, char **argv, const RpcMethod *method, const char *done)
@@ -487,9 +480,10 @@ end_by_ids(int argc, char **argv, const RpcMethod *method, const char *done)
 	for (size_t member = 0; member < count; member++)
 	{
 		ask_member_all(&members[member], method, calls, ids);
+		/* NotFound only says that this member does not have the request. */
 		for (size_t i = 0; i < ids; i++)
-			if (calls[i].reply == NULL && !is_not_found(calls[i].error))
-				reasons[i] = calls[i].error;
+			if (calls[i].reply == NULL && calls[i].error.code != RPC_NOT_FOUND)
+				reasons[i] = calls[i].error.text;
 	}
 	for (size_t i = 0; i < ids; i++)
 	{

@@ -84,11 +84,9 @@ warn_if_exempt(char *name)
 	Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
 	const Etcdserverpb__AuthUserGetResponse *user;
 	bool is_exempt = strcmp(name, "root") == 0; /* it gets the role before authentication starts */
-	const char *error;
-	int status;
 
 	request.name = name;
-	user = ctl_attempt(&user_get_method, &request.base, &status, &error);
+	user = ctl_attempt(&user_get_method, &request.base, &(CtlError){0});
 	for (size_t i = 0; user != NULL && i < user->n_roles; i++)
 		is_exempt |= strcmp(user->roles[i], "root") == 0;
 	if (is_exempt)

@@ -23,37 +23,14 @@
 
 /* The connection of ctl_attempt(). */
 static Client *default_client;
-int ctl_attempt_code;
-
 void
 ctl_pause(void)
 {
 	(void) nanosleep(&(struct timespec){.tv_nsec = ROUND_NS}, NULL);
 }
 
-const char *
-ctl_rpc_error(int code, const char *message)
-{
-	/*
-	 * The server knows the deadline too.  So it may answer with this text before we notice that the
-	 * deadline has passed.
-	 */
-	if (code == RPC_DEADLINE_EXCEEDED || strcmp(message, "context deadline exceeded") == 0)
-		return "context deadline exceeded";
-	/* etcd's client library knows these errors, and no others that have the code Unknown. */
-	if (strncmp(message, "etcdserver: ", 12) == 0 &&
-		(code != RPC_UNKNOWN || strcmp(message + 12, "too many requests") == 0 ||
-		 strcmp(message + 12, "re-configuration failed due to not enough started members") == 0))
-		return ctl_printf("%s", message);
-	return ctl_printf("rpc error: code = %s desc = %s",
-					  code >= RPC_OK && code <= RPC_UNAUTHENTICATED ? grpc_code_name(code)
-																	: ctl_printf("Code(%d)", code),
-					  message);
-}
-
-/* Returns the gRPC status.  If it is RPC_OK, sets *reply, otherwise *error. */
-static int
-receive_reply(Rpc *rpc, const RpcMethod *method, void **reply, const char **error)
+static void *
+receive_reply(Rpc *rpc, const RpcMethod *method, CtlError *error)
 {
 	ProtobufCMessage *message;
 	char *text;
@@ -62,56 +39,50 @@ receive_reply(Rpc *rpc, const RpcMethod *method, void **reply, const char **erro
 	if (ctl.debug)
 		fprintf(stderr, "debug: %s: status %d%s%s\n", method->path, code, text != NULL ? ", " : "",
 				text != NULL ? text : "");
-	*reply = message;
 	if (code == RPC_OK)
 		ctl_keep(message);
 	else
 		*error = ctl_rpc_error(code, text != NULL ? text : "out of memory");
 	free(text);
-	return code;
+	return message;
 }
 
-static int
-call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
-		  const char **error)
+static void *
+call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
-	return receive_reply(client_send(client, method, request, ctl.command_timeout), method, reply,
-						 error);
+	return receive_reply(client_send(client, method, request, ctl.command_timeout), method, error);
 }
 
-int
-ctl_log_in(Client *client, const RpcMethod *method, const Access *access, const char **error)
+bool
+ctl_log_in(Client *client, const RpcMethod *method, const Access *access, CtlError *error)
 {
 	Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-	void *reply;
-	int code;
+	const Etcdserverpb__AuthenticateResponse *reply;
 
 	request.name = (char *) (uintptr_t) access->user;
 	request.password = (char *) (uintptr_t) access->password;
 	/* etcd 3.4 would refuse the login if the old token came with it */
 	client_set_token(client, NULL);
-	code = call_once(client, method, &request.base, &reply, error);
-	if (code == RPC_OK)
-		client_set_token(client, ((Etcdserverpb__AuthenticateResponse *) reply)->token);
-	return code;
+	reply = call_once(client, method, &request.base, error);
+	if (reply != NULL)
+		client_set_token(client, reply->token);
+	return reply != NULL;
 }
 
-static int
-authenticate(Client *client, const Access *access, const char **error)
+static bool
+authenticate(Client *client, const Access *access, CtlError *error)
 {
-	int code = ctl_log_in(client, &authenticate_method, access, error);
-
-	if (code == RPC_OK || strcmp(*error, "etcdserver: authentication is not enabled") == 0)
-		return RPC_OK;
-	if (strstr(*error, "there is no connection available") == NULL)
-		return code;
+	if (ctl_log_in(client, &authenticate_method, access, error) ||
+		error->status == RUSD_AUTH_NOT_ENABLED)
+		return true;
 	/* This is a standby.  It needs no token if its source has none, or if its version is older. */
-	code = ctl_log_in(client, &follow_login_method, access, error);
-	return code == RPC_FAILED_PRECONDITION || code == RPC_UNIMPLEMENTED ? RPC_OK : code;
+	return error->status == RUSD_NOT_CONNECTED &&
+		   (ctl_log_in(client, &follow_login_method, access, error) ||
+			error->code == RPC_FAILED_PRECONDITION || error->code == RPC_UNIMPLEMENTED);
 }
 
 bool
-ctl_is_old_token(const Client *client, const char *why)
+ctl_is_old_token(const Client *client, Status status)
 {
 	const Access *access = client_owner(client);
 
@@ -119,85 +90,80 @@ ctl_is_old_token(const Client *client, const char *why)
 	 * The server also sends this error to a user who is known by a certificate.  Such a user has no
 	 * access->user, so this case does not check it.
 	 */
-	if (strstr(why, "etcdserver: revision of auth store is old") != NULL)
+	if (status == RUSD_AUTH_OLD_REVISION)
 		return access->jwt_token == NULL;
 	return access->user != NULL && access->jwt_token == NULL &&
-		   (strstr(why, "etcdserver: invalid auth token") != NULL ||
-			strstr(why, "etcdserver: user name is empty") != NULL);
+		   (status == RUSD_INVALID_AUTH_TOKEN || status == RUSD_USER_EMPTY);
 }
 
 /*
  * Repeats the call if our token was refused.  That is safe, because the server has not carried out
  * the refused call (CLIENT-4).
  */
-int
-ctl_call_on(Client *client, const RpcMethod *method, const ProtobufCMessage *request, void **reply,
-			const char **error)
+void *
+ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
 	const Access *access = client_owner(client);
-	int code = call_once(client, method, request, reply, error);
+	void *reply = call_once(client, method, request, error);
 
-	if (code == RPC_OK || !ctl_is_old_token(client, *error))
-		return code;
-	code = access->user != NULL ? authenticate(client, access, error) : RPC_OK;
-	return code == RPC_OK ? call_once(client, method, request, reply, error) : code;
+	if (reply != NULL || !ctl_is_old_token(client, error->status))
+		return reply;
+	if (access->user != NULL && !authenticate(client, access, error))
+		return NULL;
+	return call_once(client, method, request, error);
 }
 
-void *
-ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
-		const char **error)
-{
-	void *reply;
-
-	return ctl_call_on(client, method, request, &reply, error) == RPC_OK ? reply : NULL;
-}
-
-/* Returns the error if the server is unreachable or too slow, and otherwise NULL. */
-static const char *
-call_batch(Client *client, const RpcMethod *method, Call *const *calls, size_t count)
+/* Returns false and sets *outage if the server is unreachable or too slow. */
+static bool
+call_batch(Client *client, const RpcMethod *method, Call *const *calls, size_t count,
+		   CtlError *outage)
 {
 	Rpc *rpcs[BATCH_CALLS];
-	const char *outage = NULL;
+	bool is_up = true;
 
 	Assert(count <= BATCH_CALLS);
 	for (size_t i = 0; i < count; i++)
 		rpcs[i] = client_send(client, method, calls[i]->request, ctl.command_timeout);
 	for (size_t i = 0; i < count; i++)
 	{
-		int code = receive_reply(rpcs[i], method, &calls[i]->reply, &calls[i]->error);
+		CtlError *error = &calls[i]->error;
 
-		if (code != RPC_OK &&
-			(code == RPC_UNAVAILABLE || strcmp(calls[i]->error, "context deadline exceeded") == 0))
-			outage = calls[i]->error;
+		calls[i]->reply = receive_reply(rpcs[i], method, error);
+		if (calls[i]->reply == NULL &&
+			(error->code == RPC_UNAVAILABLE || error->status == RUSD_DEADLINE_EXCEEDED))
+		{
+			*outage = *error;
+			is_up = false;
+		}
 	}
-	return outage;
+	return is_up;
 }
 
-/* Like ctl_call_on(), for a batch, which it overwrites. */
-static const char *
-call_batch_with_login(Client *client, const RpcMethod *method, Call **calls, size_t count)
+/* Like ctl_try(), for a batch, which it overwrites. */
+static bool
+call_batch_with_login(Client *client, const RpcMethod *method, Call **calls, size_t count,
+					  CtlError *outage)
 {
 	const Access *access = client_owner(client);
-	const char *outage = call_batch(client, method, calls, count);
 	size_t refused = 0;
 
+	if (!call_batch(client, method, calls, count, outage))
+		return false;
 	for (size_t i = 0; i < count; i++)
-		if (calls[i]->reply == NULL && ctl_is_old_token(client, calls[i]->error))
+		if (calls[i]->reply == NULL && ctl_is_old_token(client, calls[i]->error.status))
 			calls[refused++] = calls[i];
-	if (outage != NULL || refused == 0)
-		return outage;
-	if (access->user != NULL && authenticate(client, access, &outage) != RPC_OK)
-		return outage;
-	return call_batch(client, method, calls, refused);
+	return refused == 0 || ((access->user == NULL || authenticate(client, access, outage)) &&
+							call_batch(client, method, calls, refused, outage));
 }
 
 void
 ctl_try_all(Client *client, const RpcMethod *method, Call *calls, size_t count)
 {
-	const char *outage = NULL;
+	CtlError outage = {0};
+	bool is_up = true;
 	size_t limit = method->is_serial ? SERIAL_BATCH_CALLS : BATCH_CALLS, next = 0;
 
-	while (next < count && outage == NULL)
+	while (next < count && is_up)
 	{
 		Call *batch[BATCH_CALLS];
 		size_t size = 0;
@@ -205,7 +171,7 @@ ctl_try_all(Client *client, const RpcMethod *method, Call *calls, size_t count)
 		for (; next < count && size < limit; next++)
 			if (calls[next].reply == NULL)
 				batch[size++] = &calls[next];
-		outage = call_batch_with_login(client, method, batch, size);
+		is_up = call_batch_with_login(client, method, batch, size, &outage);
 	}
 	/* Each further batch would only wait for its own timeout. */
 	for (; next < count; next++)
@@ -221,7 +187,7 @@ ctl_prefetch(const RpcMethod *method, Call *calls, size_t count)
 }
 
 Client *
-ctl_await(const char *endpoint, const char **error)
+ctl_await(const char *endpoint, CtlError *error)
 {
 	static int64_t end;
 
@@ -229,11 +195,10 @@ ctl_await(const char *endpoint, const char **error)
 		end = client_now() + ctl.command_timeout;
 	for (;;)
 	{
-		bool is_absent = false;
-		Client *client = ctl_open_as(&ctl.access, endpoint,
-									 Min(ctl.dial_timeout, ctl.command_timeout), &is_absent, error);
+		Client *client =
+			ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), error);
 
-		if (client != NULL || !is_absent || client_now() + ROUND_NS >= end)
+		if (client != NULL || !error->is_absent || client_now() + ROUND_NS >= end)
 			return client;
 		ctl_pause();
 	}
@@ -241,7 +206,7 @@ ctl_await(const char *endpoint, const char **error)
 
 void *
 ctl_ask(const char *endpoint, const RpcMethod *method, const ProtobufCMessage *request,
-		const char **error)
+		CtlError *error)
 {
 	Client *client = ctl_await(endpoint, error);
 	void *reply = client != NULL ? ctl_try(client, method, request, error) : NULL;
@@ -263,42 +228,42 @@ ctl_know_password(Access *access)
 }
 
 Client *
-ctl_open(const char *endpoint, bool *absent, const char **error)
+ctl_open(const char *endpoint, CtlError *error)
 {
-	return ctl_open_as(&ctl.access, endpoint, ctl.dial_timeout, absent, error);
+	return ctl_open_as(&ctl.access, endpoint, ctl.dial_timeout, error);
 }
 
 Client *
-ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, bool *absent,
-			const char **error)
+ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *error)
 {
 	char *text;
 	Client *client;
 	const char *who = NULL;
-	bool is_strange;
-	int code = RPC_OK;
+	bool is_absent, is_strange;
 
 	ctl_know_password(access);
-	client = client_open(endpoint, &access->connect, timeout_ns, absent, &is_strange, &text);
+	client = client_open(endpoint, &access->connect, timeout_ns, &is_absent, &is_strange, &text);
 	if (ctl.debug)
 		fprintf(stderr, "debug: %s: %s\n", endpoint, client != NULL ? "connected" : text);
 	if (client == NULL)
 	{
 		if (is_strange)
 			who = diagnose_endpoint(endpoint, &access->connect);
-		*absent &= who == NULL;
-		*error = who != NULL ? who : ctl_printf("%s", text != NULL ? text : "out of memory");
+		*error = (CtlError){
+			.text = who != NULL ? who : ctl_printf("%s", text != NULL ? text : "out of memory"),
+			.code = RPC_UNAVAILABLE,
+			.exit_status = EXIT_BAD_CONNECTION,
+			.is_absent = is_absent && who == NULL};
 		free(text);
 		return NULL;
 	}
 	client_set_owner(client, access);
 	if (access->jwt_token != NULL)
 		client_set_token(client, access->jwt_token);
-	else if (access->user != NULL)
-		code = authenticate(client, access, error);
-	if (code == RPC_OK)
+	if (access->jwt_token != NULL || access->user == NULL || authenticate(client, access, error))
 		return client;
-	*absent = code == RPC_UNAVAILABLE; /* the server may log us in when it has a leader */
+	error->exit_status = EXIT_BAD_CONNECTION;
+	error->is_absent = error->code == RPC_UNAVAILABLE; /* it may work once there is a leader */
 	client_close(client);
 	return NULL;
 }
@@ -311,39 +276,32 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, bool *abse
  * Sets *again to true if an endpoint has failed, but a later attempt to connect to it may work.
  */
 static Client *
-next_client(size_t *endpoint, int64_t deadline, bool *again, const char **error)
+next_client(size_t *endpoint, int64_t deadline, bool *again, CtlError *error)
 {
-	Client *client = NULL;
-
-	while (client == NULL && *endpoint < ctl.endpoint_count)
+	while (*endpoint < ctl.endpoint_count)
 	{
 		int64_t share = Max((deadline - client_now()) / (int64_t) (ctl.endpoint_count - *endpoint),
 							ctl.command_timeout / (int64_t) ctl.endpoint_count);
-		const char *why;
-		bool absent;
+		CtlError why;
+		Client *client = ctl_open_as(&ctl.access, ctl.endpoints[(*endpoint)++],
+									 Min(ctl.dial_timeout, share), &why);
 
-		client = ctl_open_as(&ctl.access, ctl.endpoints[(*endpoint)++],
-							 Min(ctl.dial_timeout, share), &absent, &why);
-		*again |= client == NULL && absent;
-		if (client == NULL && *error == NULL)
-			*error = why;
-		/* Each endpoint refuses a wrong password with the same error. */
-		else if (client == NULL && strstr(*error, why) == NULL)
-			*error = ctl_printf("%s; %s", *error, why);
+		if (client != NULL)
+			return client;
+		*again |= why.is_absent;
+		ctl_error_append(error, &why);
 	}
-	return client;
+	return NULL;
 }
 
 void *
-ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *status,
-			const char **error)
+ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
 	static size_t endpoint; /* the next one to try */
 	int64_t deadline = client_now() + ctl.command_timeout;
 
 	if (ctl.command_timeout <= 0)
 	{
-		*status = EXIT_ERROR;
 		*error = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
 		return NULL;
 	}
@@ -355,9 +313,7 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 	{
 		bool again = false;
 
-		*error = NULL;
-		*status = EXIT_BAD_CONNECTION;
-		ctl_attempt_code = RPC_OK;
+		*error = (CtlError){0};
 		if (default_client == NULL)
 		{
 			endpoint = 0;
@@ -365,25 +321,21 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 		}
 		while (default_client != NULL)
 		{
-			void *reply = NULL;
-			int code = ctl_call_on(default_client, method, request, &reply, error);
+			void *reply = ctl_try(default_client, method, request, error);
 
-			ctl_attempt_code = code;
-			if (code == RPC_OK)
+			if (reply != NULL)
 				return reply;
-			*status = EXIT_ERROR;
 			/*
 			 * May the call be sent to another endpoint?  A write may have been carried out in spite of
 			 * an error, so it must not be repeated (CLIENT-1, CLIENT-2).  But a learner that refuses a
 			 * call has carried out nothing (CLIENT-3).
 			 */
-			if ((code != RPC_UNAVAILABLE || !method->repeatable) &&
-				(ctl.endpoint_count == 1 ||
-				 strcmp(*error, "etcdserver: rpc not supported for learner") != 0))
+			if ((error->code != RPC_UNAVAILABLE || !method->repeatable) &&
+				(ctl.endpoint_count == 1 || error->status != RUSD_NOT_SUPPORTED_FOR_LEARNER))
 				return NULL;
 			again = true;
 			client_close(default_client);
-			default_client = next_client(&endpoint, deadline, &again, &(const char *){NULL});
+			default_client = next_client(&endpoint, deadline, &again, &(CtlError){0});
 		}
 		if (!again || client_now() + ROUND_NS >= deadline)
 			return NULL;
@@ -394,15 +346,14 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *statu
 void *
 ctl_call(const RpcMethod *method, const ProtobufCMessage *request)
 {
-	int status;
-	const char *error;
-	void *reply = ctl_attempt(method, request, &status, &error);
+	CtlError error;
+	void *reply = ctl_attempt(method, request, &error);
 
 	if (reply == NULL && strncmp(method->path, "/rusdpb.", 8) == 0 &&
-		strstr(error, "code = Unimplemented") != NULL)
+		error.code == RPC_UNIMPLEMENTED)
 		ctl_fail(EXIT_ERROR, NOT_RUSD);
 	if (reply == NULL)
-		ctl_fail(status, "%s", error);
+		ctl_fail(error.exit_status, "%s", error.text);
 	return reply;
 }
 

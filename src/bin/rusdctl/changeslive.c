@@ -127,25 +127,23 @@ live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, 
 	for (size_t attempts = 1;; attempts++)
 	{
 		Member *member = &live->members[live->current];
-		const char *error = NULL;
-		bool is_absent = false;
+		CtlError error = {0};
 
 		if (member->client == NULL)
-			member->client = ctl_open(ctl.endpoints[live->current], &is_absent, &error);
+			member->client = ctl_open(ctl.endpoints[live->current], &error);
 		if (member->client != NULL)
 		{
-			int code = ctl_call_on(member->client, method, request, reply, &error);
-
-			if (code == RPC_OK)
-				return code;
-			(void) live_fail(live, EXIT_ERROR, "%s", error);
-			if (!may_succeed_elsewhere(code))
-				return code;
+			*reply = ctl_try(member->client, method, request, &error);
+			if (*reply != NULL)
+				return RPC_OK;
+			(void) live_fail(live, EXIT_ERROR, "%s", error.text);
+			if (!may_succeed_elsewhere(error.code))
+				return error.code;
 			may_recover = has_called = true;
 		}
 		else if (!has_called)
-			(void) live_fail(live, EXIT_BAD_CONNECTION, "%s", error);
-		may_recover |= is_absent;
+			(void) live_fail(live, EXIT_BAD_CONNECTION, "%s", error.text);
+		may_recover |= error.is_absent;
 		live_move_on(live);
 		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
 			return RPC_UNAVAILABLE;
@@ -212,29 +210,29 @@ is_safe_url(const char *url)
 
 /* An advertised URL such as localhost:2379 can lead to any server, so the login comes last. */
 static Client *
-open_other(const Live *live, const char *url, const char **error)
+open_other(const Live *live, const char *url, CtlError *error)
 {
 	static Access anonymous;
 	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 	const Etcdserverpb__AuthStatusResponse *reply;
 	Client *client;
 
-	*error = "it is advertised with less protection than --endpoints has";
+	error->text = "it is advertised with less protection than --endpoints has";
 	if (!is_safe_url(url))
 		return NULL;
 	anonymous.connect = ctl.access.connect;
-	client = ctl_open_as(&anonymous, url, ctl.dial_timeout, &(bool){false}, error);
+	client = ctl_open_as(&anonymous, url, ctl.dial_timeout, error);
 	ctl.access.connect.context = anonymous.connect.context;
 	if (client == NULL)
 		return NULL;
-	*error = "it belongs to another cluster";
+	error->text = "it belongs to another cluster";
 	reply = ctl_try(client, &auth_status_method, &request.base, error);
 	if (reply != NULL && reply->header != NULL && reply->header->cluster_id == live->cluster_id)
 	{
 		client_set_owner(client, &ctl.access);
 		client_set_token(client, ctl.access.jwt_token);
 		if (!reply->enabled || ctl.access.user == NULL || ctl.access.jwt_token != NULL ||
-			ctl_log_in(client, &authenticate_method, &ctl.access, error) == RPC_OK)
+			ctl_log_in(client, &authenticate_method, &ctl.access, error))
 			return client;
 	}
 	client_close(client);
@@ -248,7 +246,7 @@ add_other(Live *live, const Etcdserverpb__Member *listed)
 	static uint64_t failed_ids[OTHERS_MAX];
 	static size_t failed_count;
 	Member *member = &live->members[live->member_count];
-	const char *error = NULL;
+	CtlError error = {0};
 
 	for (size_t i = 0; i < live->member_count; i++)
 		if (live->members[i].id == listed->id)
@@ -263,11 +261,11 @@ add_other(Live *live, const Etcdserverpb__Member *listed)
 	}
 	if (member->client != NULL)
 		live->member_count++;
-	else if (error != NULL && failed_count < OTHERS_MAX)
+	else if (error.text != NULL && failed_count < OTHERS_MAX)
 	{
 		failed_ids[failed_count++] = listed->id;
 		ctl_complain("Warning: could not get times from member %s at %s: %s", hex_id(listed->id),
-					 printable(member->url), printable(error));
+					 printable(member->url), printable(error.text));
 	}
 }
 
@@ -278,14 +276,14 @@ add_others(Live *live)
 	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
 	const Etcdserverpb__MemberListResponse *list;
 	Client *client = live->members[live->current].client;
-	const char *error;
+	CtlError error;
 
 	if (live->has_listed || !live->has_times || client == NULL)
 		return false;
 	live->has_listed = true;
 	list = ctl_try(client, &member_list_method, &request.base, &error);
 	if (list == NULL)
-		ctl_complain("Warning: could not list the members to ask them for times: %s", error);
+		ctl_complain("Warning: could not list the members to ask them for times: %s", error.text);
 	for (size_t i = 0; list != NULL && i < list->n_members; i++)
 		if (live->member_count < ctl.endpoint_count + OTHERS_MAX && !list->members[i]->islearner &&
 			!is_witness(list->members[i]))
@@ -308,26 +306,21 @@ ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
 {
 	Member *member = &live->members[index];
 	const Rusdpb__RevisionTimesResponse *reply = NULL;
-	const char *error = "its response is from another cluster";
-	int code = RPC_UNAVAILABLE;
-	void *message;
+	CtlError error = {"its response is from another cluster"};
 
 	if (member->is_useless)
 		return NULL;
 	if (member->client == NULL)
-		member->client = ctl_open(ctl.endpoints[index], &(bool){false}, &error);
+		member->client = ctl_open(ctl.endpoints[index], &error);
 	if (member->client != NULL)
-		code =
-			ctl_call_on(member->client, &revision_times_method, &request->base, &message, &error);
-	if (code == RPC_OK)
-		reply = message;
+		reply = ctl_try(member->client, &revision_times_method, &request->base, &error);
 	member->is_useless =
 		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
 	live->has_times |= !member->is_useless;
-	if (member->is_useless && code != RPC_UNIMPLEMENTED)
+	if (member->is_useless && error.code != RPC_UNIMPLEMENTED)
 		ctl_complain("Warning: could not get times from %s: %s",
 					 index < ctl.endpoint_count ? ctl.endpoints[index] : printable(member->url),
-					 error);
+					 error.text);
 	member->id = member->is_useless ? 0 : reply->header->member_id;
 	return member->is_useless ? NULL : reply;
 }
@@ -517,7 +510,7 @@ static bool
 has_early_progress(Live *live)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-	const char *error;
+	CtlError error;
 	const Etcdserverpb__StatusResponse *status =
 		ctl_try(live->members[live->current].client, &status_method, &request.base, &error);
 	const char *version = status != NULL ? status->version : "";
@@ -575,7 +568,8 @@ scan_take_cancellation(Scan *scan, const Etcdserverpb__WatchResponse *response)
 	{
 		(void) live_fail(live, EXIT_ERROR, "could not read the history: %s",
 						 printable(response->cancel_reason));
-		return ctl_is_old_token(live->members[live->current].client, response->cancel_reason)
+		return ctl_is_old_token(live->members[live->current].client,
+								server_status(response->cancel_reason))
 				   ? SCAN_RECONNECTS
 				   : SCAN_FAILED;
 	}
@@ -704,8 +698,9 @@ scan_watch(Scan *scan)
 		}
 		else if (rpc_ended(stream, &code, &why))
 		{
-			(void) live_fail(live, EXIT_INTERRUPTED, "%s", ctl_rpc_error(code, why));
-			step = code == RPC_OK || may_succeed_elsewhere(code) || ctl_is_old_token(client, why)
+			(void) live_fail(live, EXIT_INTERRUPTED, "%s", ctl_rpc_error(code, why).text);
+			step = code == RPC_OK || may_succeed_elsewhere(code) ||
+						   ctl_is_old_token(client, server_status(why))
 					   ? SCAN_RECONNECTS
 					   : SCAN_FAILED;
 		}

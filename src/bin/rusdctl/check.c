@@ -98,13 +98,12 @@ filled(const char *prefix, int size)
 
 /* Each client tries a different endpoint first, so that the load is spread over all of them. */
 static Client *
-connect_any(int number, const char **error)
+connect_any(int number, CtlError *error)
 {
 	Client *client = NULL;
 
 	for (size_t i = 0; client == NULL && i < ctl.endpoint_count; i++)
-		client = ctl_open(ctl.endpoints[((size_t) number + i) % ctl.endpoint_count], &(bool){false},
-						  error);
+		client = ctl_open(ctl.endpoints[((size_t) number + i) % ctl.endpoint_count], error);
 	return client;
 }
 
@@ -112,7 +111,7 @@ does_not_return static void
 load_work(const Load *load, int number)
 {
 	Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-	const char *error = "";
+	CtlError error = {""};
 	Client *client = connect_any(number, &error);
 	Outcome outcome = {.took = -1};
 	const void *mark;
@@ -135,7 +134,7 @@ load_work(const Load *load, int number)
 		client = client != NULL ? client : connect_any(number, &error);
 		done = client != NULL && ctl_try(client, &put_method, &put.base, &error) != NULL;
 		outcome.took = client_now() - began;
-		snprintf(outcome.error, sizeof(outcome.error), "%s", done ? "" : error);
+		snprintf(outcome.error, sizeof(outcome.error), "%s", done ? "" : error.text);
 		if (!done)
 		{
 			client_close(client);
@@ -383,14 +382,13 @@ check_clean_up(void)
 	Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
 	Etcdserverpb__DefragmentRequest defragment = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
 	const Etcdserverpb__DeleteRangeResponse *reply;
-	const char *why;
-	int status;
+	CtlError why;
 
 	ctl.command_timeout = Max(ctl.command_timeout, CLEANUP_NS);
 	prefix_range(prefix, &all.key, &all.range_end);
-	reply = ctl_attempt(&delete_method, &all.base, &status, &why);
+	reply = ctl_attempt(&delete_method, &all.base, &why);
 	if (reply == NULL)
-		printf("FAIL: Cleanup failed during key deletion: ERROR(%s)\n", why);
+		printf("FAIL: Cleanup failed during key deletion: ERROR(%s)\n", why.text);
 	else if (auto_compact)
 	{
 		compaction.revision = reply->header->revision;
@@ -405,7 +403,7 @@ check_clean_up(void)
 
 		printf("Defragmenting %s\n", name);
 		if (ctl_ask(ctl.endpoints[i], &defragment_method, &defragment.base, &why) == NULL)
-			ctl_fail(EXIT_ERROR, "%s", why);
+			ctl_fail(EXIT_ERROR, "%s", why.text);
 		printf("Defragmented %s\n", name);
 	}
 }
@@ -470,7 +468,7 @@ run_perf(int argc, char **argv)
 static double
 resident_memory(const char *when)
 {
-	const char *why;
+	CtlError why;
 	const char *answer =
 		http_get(ctl.endpoints[0], "/metrics", &ctl.access.connect, ctl.command_timeout, &why);
 	const char *line = answer != NULL ? strstr(answer, "\n" RESIDENT " ") : NULL;
@@ -478,7 +476,7 @@ resident_memory(const char *when)
 	if (line != NULL)
 		return strtod(line + strlen("\n" RESIDENT " "), NULL);
 	if (answer == NULL)
-		ctl_complain("%s", why);
+		ctl_complain("%s", why.text);
 	printf("FAIL: Could not read " RESIDENT " %s the put operations.\n", when);
 	return 0;
 }

@@ -393,10 +393,3 @@ client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
 	rpc_close(rpc);
 	return code;
 }
-
-int
-client_call(Client *c, const RpcMethod *method, const ProtobufCMessage *request, int64_t timeout_ns,
-			ProtobufCMessage **reply, char **error)
-{
-	return client_receive(client_send(c, method, request, timeout_ns), reply, error);
-}

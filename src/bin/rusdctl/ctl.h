@@ -251,47 +251,68 @@ extern const char *behind_mark(const char *line);
 /* Reads a line without buffering.  Returns NULL at the end of the input. */
 extern const char *user_take_line(int fd);
 
+/* ==== errors.c: commands decide on these fields, and only print the texts ==== */
+
+/* A failed call or connection attempt.  The text lives until ctl_release(). */
+typedef struct CtlError
+{
+	const char *text;
+	int code;          /* the gRPC status code */
+	Status status;     /* see server_status() */
+	int exit_status;   /* for a command that ends with this error */
+	bool is_etcd;      /* one of etcd's named errors, whose codes say little */
+	bool is_absent;    /* could not connect or log in, but a later attempt may work */
+	bool is_tls_alert; /* only from http_get(): the server has refused the handshake */
+} CtlError;
+
+/* What the errors in a Status response say. */
+typedef struct MemberErrors
+{
+	bool is_ill;          /* has an error other than no leader or another member's alarm */
+	bool has_nospace;     /* some member has raised NOSPACE */
+	bool has_own_nospace; /* this one has */
+	bool is_disk_full;
+	bool is_full;        /* at the quota, in a mode in which it clears the alarm itself */
+	bool is_degraded;    /* is_full, and existing keys remain writable */
+	const char *witness; /* the first error about the witness, or NULL */
+	const char *unfit;   /* the first that makes it unfit to serve although reads work, or NULL */
+} MemberErrors;
+
+/* Returns the row of errlist.h for a text from any version of rusd or etcd, or RUSD_OK. */
+extern Status server_status(const char *message);
+/* As in etcdctl, etcd's named errors keep their text, and others begin with their gRPC code. */
+extern CtlError ctl_rpc_error(int code, const char *message);
+/* Appends the text of another endpoint's error, unless it is a repetition. */
+extern void ctl_error_append(CtlError *error, const CtlError *other);
+extern MemberErrors member_errors(const Etcdserverpb__StatusResponse *response);
+
 /* ==== calls.c ==== */
 
-/*
- * Returns the text of an error.  As in etcdctl, etcd's own errors keep their text, and the other
- * errors begin with their gRPC code.
- */
-extern const char *ctl_rpc_error(int code, const char *message);
 /*
  * Asks for the password if it is missing.  The password may be the first line of standard input, so
  * call this before the command reads its own input.
  */
 extern void ctl_know_password(Access *access);
-/*
- * Connects, and logs in if --user was given.  On failure returns NULL, and *absent is true if a
- * later attempt may work.
- */
-extern Client *ctl_open(const char *endpoint, bool *absent, const char **error);
-/*
- * Like ctl_open(), but takes the user and the connection options from `access`, and the time for
- * connecting from `timeout_ns` instead of --dial-timeout.
- */
-extern Client *ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, bool *absent,
-						   const char **error);
-/* Replaces the client's token by a login with `method`.  Returns the gRPC status. */
-extern int ctl_log_in(Client *client, const RpcMethod *method, const Access *access,
-					  const char **error);
+/* Connects, and logs in if --user was given.  Like the calls below, returns NULL on failure. */
+extern Client *ctl_open(const char *endpoint, CtlError *error);
+/* Like ctl_open(), with another user, connection options and dial timeout. */
+extern Client *ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns,
+						   CtlError *error);
+/* Replaces the client's token by a login with `method`. */
+extern bool ctl_log_in(Client *client, const RpcMethod *method, const Access *access,
+					   CtlError *error);
 /* Has the server refused a request only because our token is too old? */
-extern bool ctl_is_old_token(const Client *client, const char *why);
+extern bool ctl_is_old_token(const Client *client, Status status);
 /* Repeats the call if our token was refused.  The answer lives until ctl_release(). */
 extern void *ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
-					 const char **error);
-/* The same, but returns the gRPC status. */
-extern int ctl_call_on(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
-					   void **reply, const char **error);
+					 CtlError *error);
 
 /* One of many calls of a method. */
 typedef struct Call
 {
 	const ProtobufCMessage *request;
-	void *reply;       /* NULL until the call has succeeded */
-	const char *error; /* of the latest attempt, if `reply` is NULL */
+	void *reply;    /* NULL until the call has succeeded */
+	CtlError error; /* of the latest attempt, if `reply` is NULL */
 } Call;
 
 /* Like ctl_try() for each call that has no reply yet, but pipelined, and in no particular order. */
@@ -305,10 +326,10 @@ extern void ctl_prefetch(const RpcMethod *method, Call *calls, size_t count);
  * Like ctl_open(), but waits for a server that is still starting.  All these waits of a command end
  * together: --command-timeout after the first one has begun.
  */
-extern Client *ctl_await(const char *endpoint, const char **error);
+extern Client *ctl_await(const char *endpoint, CtlError *error);
 /* Makes one call to one endpoint, on a connection of its own. */
 extern void *ctl_ask(const char *endpoint, const RpcMethod *method, const ProtobufCMessage *request,
-					 const char **error);
+					 CtlError *error);
 /* The error if a server does not know a method that only rusd has. */
 #define NOT_RUSD "the server does not support this command: it is not rusd, or too old"
 /* Tries all endpoints until --command-timeout has passed.  On failure ends the program. */
@@ -316,11 +337,8 @@ extern void *ctl_call(const RpcMethod *method, const ProtobufCMessage *request);
 /* ctl_call() to remove a member or set its URLs.  Warns if the declared list will reverse that. */
 extern void *member_call_and_warn(const RpcMethod *method, const ProtobufCMessage *request,
 								  uint64_t id, char *const *urls, size_t url_count);
-/* Like ctl_call(), but returns NULL on failure, with the exit status in *status. */
-extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, int *status,
-						 const char **error);
-/* The gRPC status of its last call, or RPC_OK if it could not connect. */
-extern int ctl_attempt_code;
+/* Like ctl_call(), but returns NULL on failure. */
+extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error);
 /* Waits a moment.  Call this when all endpoints have failed, before you try them again. */
 extern void ctl_pause(void);
 
@@ -352,7 +370,7 @@ extern char **discover_endpoints(const char *domain, const char *suffix, size_t 
  * ns.
  */
 extern const char *http_get(const char *endpoint, const char *path, ConnectOptions *options,
-							int64_t timeout, const char **error);
+							int64_t timeout, CtlError *error);
 /*
  * Call this if a program answers at the endpoint, but does not speak the protocol of the endpoint.
  * Returns a text that says which protocol it speaks, and how to write the endpoint.  Returns NULL
@@ -424,7 +442,7 @@ extern Flag snapshot_save_flags[];
  * server fails or is too slow, returns an exit status and sets *why.  Ends the program if the file
  * cannot be written.
  */
-extern int snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **why);
+extern int snapshot_fetch(Client *client, const char *path, int64_t deadline, CtlError *why);
 
 /*
  * Creates PATH.part and returns its descriptor.  It is removed at exit, unless snapshot_finish() has
@@ -610,7 +628,8 @@ typedef struct Answers
 	const ProtobufCMessage **replies;
 	const char **errors;
 	size_t count;
-	bool failed; /* at least one endpoint has not answered */
+	bool *is_starting; /* only for Status; then the error has the progress of the start */
+	bool failed;       /* at least one endpoint has not answered */
 } Answers;
 
 extern bool whole_cluster; /* whether --cluster was given */
@@ -647,7 +666,7 @@ extern MemberLink *all_members(size_t *count);
  * each URL of the member in turn.
  */
 extern void *ask_member(MemberLink *member, const RpcMethod *method,
-						const ProtobufCMessage *request, const char **error);
+						const ProtobufCMessage *request, CtlError *error);
 /* The same with ctl_try_all(). */
 extern void ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t count);
 /*

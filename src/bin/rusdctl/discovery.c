@@ -46,7 +46,7 @@ discover_endpoints(const char *domain, const char *suffix, size_t *count, const 
 
 const char *
 http_get(const char *endpoint, const char *path, ConnectOptions *options, int64_t timeout,
-		 const char **error)
+		 CtlError *error)
 {
 	const OutboundWait wait = {.deadline = client_now() + timeout};
 	const char *page = NULL;
@@ -56,7 +56,9 @@ http_get(const char *endpoint, const char *path, ConnectOptions *options, int64_
 	(void) connection_resolve(&c, endpoint, options->tls, wait.deadline);
 	for (const struct addrinfo *at = c.addresses; at != NULL && !is_open; at = at->ai_next)
 		is_open = connection_open(&c, at, options, "http/1.1", wait.deadline);
-	*error = is_open ? ctl_printf("no response from %s", endpoint) : ctl_printf("%s", c.error);
+	*error = (CtlError){is_open ? ctl_printf("no response from %s", endpoint)
+								: ctl_printf("%s", c.error),
+						.is_tls_alert = c.stream.got_alert};
 	if (is_open)
 	{
 		/* An HTTP/1.0 response is never chunked, and ends with its connection. */
@@ -98,18 +100,10 @@ client_urls(const char *page)
 	return all;
 }
 
-/*
- * If `tls` is true, returns true if the answer proves that the server speaks TLS.  If `tls` is
- * false, returns true if the answer proves that the server speaks plain text.  `page` is the
- * answer.  If it is NULL, the request has failed, and `why` is the error.
- *
- * A TLS server may answer a plain request with "400 bad request", so that answer proves nothing.
- */
+/* A TLS server may answer a plain request with "400 bad request", so that answer proves nothing. */
 static bool
-is_spoken(bool tls, const char *page, const char *why)
+proves_plain_text(const char *page)
 {
-	if (tls)
-		return page != NULL || strstr(why, " alert ") != NULL;
 	return page != NULL && strncmp(page, "HTTP/1.", 7) == 0 && strncmp(page + 8, " 400", 4) != 0;
 }
 
@@ -127,14 +121,14 @@ diagnose_endpoint(const char *endpoint, ConnectOptions *options)
 	{
 		bool tls = wants_tls == (i == 0);
 		const char *address = ctl_printf("%s://%s", tls ? "https" : "http", bare);
-		const char *why;
+		CtlError why;
 		const char *page =
 			http_get(address, "/members", i == 0 ? options : &anybody, PATIENCE_NS, &why);
 
 		if (page != NULL && strstr(page, "\"peerURLs\":") != NULL)
 			return ctl_printf("%s is a peer URL; clients are served at %s", endpoint,
 							  client_urls(page));
-		if (i == 1 && is_spoken(tls, page, why))
+		if (i == 1 && (tls ? page != NULL || why.is_tls_alert : proves_plain_text(page)))
 			return ctl_printf("%s speaks %s: the endpoint is %s", endpoint,
 							  tls ? "TLS" : "plain text, not TLS", address);
 	}

@@ -35,7 +35,7 @@ all_members(size_t *count)
 
 /* Connects to the first URL of the member that accepts a connection. */
 static bool
-connect_member(MemberLink *member, const char **error)
+connect_member(MemberLink *member, CtlError *error)
 {
 	const Etcdserverpb__Member *known = member->endpoint.member;
 
@@ -44,7 +44,7 @@ connect_member(MemberLink *member, const char **error)
 	for (size_t tried = 0; member->client == NULL && tried < known->n_clienturls; tried++)
 	{
 		member->endpoint.address = known->clienturls[member->url];
-		member->client = ctl_open(member->endpoint.address, &(bool){false}, error);
+		member->client = ctl_open(member->endpoint.address, error);
 		if (member->client == NULL)
 			member->url = (member->url + 1) % known->n_clienturls;
 	}
@@ -54,7 +54,7 @@ connect_member(MemberLink *member, const char **error)
 void
 ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t count)
 {
-	const char *error = NULL;
+	CtlError error = {0};
 	bool is_connected;
 
 	while (count > 0 && calls[count - 1].reply != NULL)
@@ -68,8 +68,8 @@ ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t 
 			continue;
 		if (!is_connected)
 			call->error = error;
-		else if (strstr(call->error, "code = Unimplemented") != NULL)
-			call->error = NOT_RUSD;
+		else if (call->error.code == RPC_UNIMPLEMENTED)
+			call->error.text = NOT_RUSD;
 		/* After an error, such as a timeout, the connection may be in any state. */
 		close_members(member, 1);
 	}
@@ -77,7 +77,7 @@ ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t 
 
 void *
 ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *request,
-		   const char **error)
+		   CtlError *error)
 {
 	Call call = {.request = request};
 
@@ -98,7 +98,10 @@ ask_members(MemberLink *members, size_t count, const RpcMethod *method,
 	answers.errors = ctl_alloc((count + 1) * sizeof(*answers.errors));
 	for (size_t i = 0; i < count; i++)
 	{
-		answers.replies[i] = ask_member(&members[i], method, request, &answers.errors[i]);
+		CtlError error = {0};
+
+		answers.replies[i] = ask_member(&members[i], method, request, &error);
+		answers.errors[i] = error.text;
 		endpoints[i] = members[i].endpoint;
 		answers.failed |= answers.replies[i] == NULL;
 	}
@@ -198,11 +201,11 @@ status_fields(Field fields[STATUS_FIELDS], const Etcdserverpb__StatusResponse *r
  * starting, or has no quorum for a login.
  */
 static const char *
-explain_failure(const char *endpoint, const char *error)
+explain_failure(const char *endpoint, const char *error, bool *is_starting)
 {
 	const char *page =
 		http_get(endpoint, "/conditions", &ctl.access.connect,
-				 Min(Min(ctl.dial_timeout, ctl.command_timeout), NS_PER_S), &(const char *){NULL});
+				 Min(Min(ctl.dial_timeout, ctl.command_timeout), NS_PER_S), &(CtlError){0});
 	const char *body = page != NULL ? strstr(page, "\r\n\r\n") : NULL;
 	const char *all = "";
 	char *rest;
@@ -213,7 +216,8 @@ explain_failure(const char *endpoint, const char *error)
 		 line = strtok_r(NULL, "\r\n", &rest))
 		all = ctl_printf("%s%s%s", all, *all != '\0' ? ", " : "",
 						 table_bytes((ProtobufCBinaryData){strlen(line), (uint8_t *) line}));
-	if (strstr(page, "X-Rusd-State: starting") != NULL)
+	*is_starting = strstr(page, "X-Rusd-State: starting") != NULL;
+	if (*is_starting)
 		return ctl_printf(STARTING "%s", all);
 	return *all != '\0' ? ctl_printf("%s; the member reports: %s", error, all) : error;
 }
@@ -224,24 +228,14 @@ const char *
 endpoint_state_of(const Etcdserverpb__StatusResponse *r, uint64_t term, uint64_t lag)
 {
 	const char *state = "";
-	bool ill = false;
 
-	for (size_t i = 0; i < r->n_errors; i++)
-	{
-		uint64_t whose;
-
-		/* Alarms of other members do not concern it, and that there is no leader is told below. */
-		ill |= strcmp(r->errors[i], "etcdserver: no leader") != 0 &&
-			   (sscanf(r->errors[i], "memberID:%" SCNu64, &whose) != 1 ||
-				whose == endpoint_member_of(r));
-	}
 	if (r->leader == 0)
 		state = ", no leader";
 	if (r->raftterm < term)
 		state = ctl_printf("%s, old term", state);
 	if (lag > APPLY_BACKLOG_MAX)
 		state = ctl_printf("%s, lagging", state);
-	if (ill)
+	if (member_errors(r).is_ill)
 		state = ctl_printf("%s, ill", state);
 	return *state != '\0' ? state + 2 : "ok";
 }
@@ -254,9 +248,8 @@ error_of_witness(const Answers *a)
 	{
 		const Etcdserverpb__StatusResponse *r = (const void *) a->replies[i];
 
-		for (size_t k = 0; r != NULL && k < r->n_errors; k++)
-			if (strncmp(r->errors[k], "the witness ", strlen("the witness ")) == 0)
-				return r->errors[k];
+		if (r != NULL && member_errors(r).witness != NULL)
+			return member_errors(r).witness;
 	}
 	return "";
 }
@@ -288,7 +281,7 @@ print_status_table(const Answers *a)
 			const Etcdserverpb__Member *m = a->endpoints[i].member;
 			const char *address = a->endpoints[i].address;
 			bool started = *address != '\0';
-			bool is_starting = started && strncmp(a->errors[i], STARTING, strlen(STARTING)) == 0;
+			bool is_starting = a->is_starting[i];
 
 			if (m != NULL && is_witness(m))
 			{
@@ -336,7 +329,6 @@ leader_address(const Answers *a)
 	const Etcdserverpb__MemberListResponse *list;
 	const char *asked = NULL;
 	uint64_t leader = 0;
-	const char *error;
 
 	for (size_t i = 0; i < a->count; i++)
 	{
@@ -349,7 +341,8 @@ leader_address(const Answers *a)
 		if (leader == endpoint_member_of(r))
 			return asked;
 	}
-	list = asked == NULL ? NULL : ctl_ask(asked, &member_list_method, &request.base, &error);
+	list =
+		asked == NULL ? NULL : ctl_ask(asked, &member_list_method, &request.base, &(CtlError){0});
 	for (size_t i = 0; list != NULL && i < list->n_members; i++)
 		if (list->members[i]->id == leader && list->members[i]->n_clienturls > 0)
 			return list->members[i]->clienturls[0];
@@ -367,9 +360,9 @@ print_upgrade(const Answers *a)
 	const char *address = leader_address(a);
 	const Rusdpb__UpgradeResponse *upgrade;
 	const char *missing = "";
-	const char *error;
 
-	upgrade = address == NULL ? NULL : ctl_ask(address, &upgrade_method, &request.base, &error);
+	upgrade =
+		address == NULL ? NULL : ctl_ask(address, &upgrade_method, &request.base, &(CtlError){0});
 	if (upgrade == NULL || upgrade->level >= upgrade->newest)
 		return;
 	for (size_t i = 0; i < upgrade->n_waits_for; i++)
@@ -441,9 +434,9 @@ print_footnotes(const Answers *a)
 
 		if (a->replies[i] == NULL)
 			continue;
-		page = http_get(address, "/metrics", &ctl.access.connect,
-						Min(Min(ctl.dial_timeout, ctl.command_timeout), 2 * NS_PER_S),
-						&(const char *){NULL});
+		page =
+			http_get(address, "/metrics", &ctl.access.connect,
+					 Min(Min(ctl.dial_timeout, ctl.command_timeout), 2 * NS_PER_S), &(CtlError){0});
 		for (RepairFile file = 0; page != NULL && file < REPAIR_FILE_COUNT; file++)
 		{
 			uint64_t found = metric_of_file(page, "rusd_corruptions_total", file);
@@ -528,24 +521,23 @@ any_member_list(void)
 {
 	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
 	const Etcdserverpb__MemberListResponse *reply;
-	const char *error;
-	int status;
+	CtlError error;
 
-	reply = ctl_attempt(&member_list_method, &request.base, &status, &error);
+	reply = ctl_attempt(&member_list_method, &request.base, &error);
 	/* A member may accept connections, but fail to answer.  Another one may still know the list. */
 	for (size_t i = 0; reply == NULL && i < ctl.endpoint_count; i++)
-		reply =
-			ctl_ask(ctl.endpoints[i], &member_list_method, &request.base, &(const char *){NULL});
+		reply = ctl_ask(ctl.endpoints[i], &member_list_method, &request.base, &(CtlError){0});
 	if (reply != NULL)
 		return reply;
 	for (size_t i = 0; i < ctl.endpoint_count; i++)
 	{
-		const char *why = explain_failure(ctl.endpoints[i], "");
+		const char *why = explain_failure(ctl.endpoints[i], "", &(bool){false});
 
 		if (*why != '\0')
-			error = ctl_printf("%s\n%s: %s", error, ctl.endpoints[i], why + strspn(why, "; "));
+			error.text =
+				ctl_printf("%s\n%s: %s", error.text, ctl.endpoints[i], why + strspn(why, "; "));
 	}
-	ctl_fail(EXIT_ERROR, "failed to fetch endpoints from etcd cluster member list: %s", error);
+	ctl_fail(EXIT_ERROR, "failed to fetch endpoints from etcd cluster member list: %s", error.text);
 }
 
 void
@@ -601,15 +593,19 @@ ask_all(const Endpoint *endpoints, size_t count, const RpcMethod *method,
 
 	a.replies = ctl_alloc((count + 1) * sizeof(*a.replies));
 	a.errors = ctl_alloc((count + 1) * sizeof(*a.errors));
+	a.is_starting = ctl_alloc(count + 1);
 	for (size_t i = 0; i < count; i++)
 	{
+		CtlError error;
+
 		if (*endpoints[i].address == '\0')
 			continue;
-		a.replies[i] = ctl_ask(endpoints[i].address, method, request, &a.errors[i]);
+		a.replies[i] = ctl_ask(endpoints[i].address, method, request, &error);
 		if (a.replies[i] != NULL)
 			continue;
+		a.errors[i] = error.text;
 		if (method == &status_method)
-			a.errors[i] = explain_failure(endpoints[i].address, a.errors[i]);
+			a.errors[i] = explain_failure(endpoints[i].address, error.text, &a.is_starting[i]);
 		if (what != NULL)
 			ctl_complain("Failed to get the %s of endpoint %s (%s)", what, endpoints[i].address,
 						 a.errors[i]);
@@ -690,30 +686,6 @@ endpoint_run_hashkv(int argc, char **argv)
 
 /* ---- health ---- */
 
-/* Returns the Status error that makes the member unfit to serve although reads work, or NULL. */
-static const char *
-unfit_condition(Client *client)
-{
-	static const char *const texts[] = {
-#define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
-	EFFECT_##effect > EFFECT_WARNING ? text : NULL,
-#include "base/ipc/conditionlist.h"
-#undef RUSD_CONDITION
-	};
-	const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-	/* etcdctl does not call Status here, so a user who may not call it must not fail the check. */
-	const Etcdserverpb__StatusResponse *reply =
-		ctl_try(client, &status_method, &request.base, &(const char *){NULL});
-
-	/* The advice after a semicolon differs between versions. */
-	for (size_t i = 0; reply != NULL && i < reply->n_errors; i++)
-		for (size_t k = 0; k < lengthof(texts); k++)
-			if (texts[k] != NULL &&
-				strncmp(reply->errors[i], texts[k], strcspn(texts[k], ";")) == 0)
-				return reply->errors[i];
-	return NULL;
-}
-
 /*
  * Returns NULL if the endpoint is healthy, otherwise the reason why it is not.  An endpoint is
  * healthy even if it refuses our read because we have no permission (CLIENT-40).
@@ -723,22 +695,26 @@ ailment(const char *endpoint)
 {
 	Etcdserverpb__RangeRequest read = ETCDSERVERPB__RANGE_REQUEST__INIT;
 	Etcdserverpb__AlarmRequest alarms = ETCDSERVERPB__ALARM_REQUEST__INIT;
+	const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const Etcdserverpb__StatusResponse *status;
 	const Etcdserverpb__AlarmResponse *reply;
 	const char *error;
-	Client *client = ctl_await(endpoint, &error);
+	CtlError failure;
+	Client *client = ctl_await(endpoint, &failure);
 
 	if (client == NULL)
-		return error;
+		return failure.text;
 	read.key = (ProtobufCBinaryData){6, (uint8_t *) (uintptr_t) "health"};
-	if (ctl_try(client, &range_method, &read.base, &error) == NULL &&
-		strcmp(error, "etcdserver: permission denied") != 0)
+	if (ctl_try(client, &range_method, &read.base, &failure) == NULL &&
+		failure.status != RUSD_PERMISSION_DENIED)
 	{
 		client_close(client);
-		return error;
+		return failure.text;
 	}
-	error = unfit_condition(client);
-	reply =
-		error != NULL ? NULL : ctl_try(client, &alarm_method, &alarms.base, &(const char *){NULL});
+	/* etcdctl does not call Status here, so a user who may not call it must not fail the check. */
+	status = ctl_try(client, &status_method, &request.base, &failure);
+	error = status != NULL ? member_errors(status).unfit : NULL;
+	reply = error != NULL ? NULL : ctl_try(client, &alarm_method, &alarms.base, &failure);
 	client_close(client);
 	if (error != NULL)
 		return error;

@@ -181,9 +181,11 @@ forward_events(const Etcdserverpb__WatchResponse *response)
 	source_check_header(response->header);
 	/* The next connection finds out whether the new cluster can still catch up. */
 	if (response->canceled)
-		source_drop(response->compact_revision != 0
-						? "the watch was canceled by a compaction"
-						: ctl_printf("the watch was canceled: %s", response->cancel_reason));
+		source_drop(
+			(CtlError){response->compact_revision != 0
+						   ? "the watch was canceled by a compaction"
+						   : ctl_printf("the watch was canceled: %s", response->cancel_reason),
+					   .status = server_status(response->cancel_reason)});
 	for (size_t i = 0; i < response->n_events; i++)
 	{
 		const Mvccpb__Event *event = response->events[i];
@@ -573,7 +575,7 @@ alarm_request(Etcdserverpb__AlarmRequest__AlarmAction action)
 
 /* Needs no verified connection, because only the cluster that has our alarm can be affected. */
 static bool
-disarm(const char **why)
+disarm(CtlError *why)
 {
 	Etcdserverpb__AlarmRequest request =
 		alarm_request(ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE);
@@ -582,9 +584,9 @@ disarm(const char **why)
 	if (source.client != NULL)
 		reply = ctl_try(source.client, &alarm_method, &request.base, why);
 	if (reply == NULL)
-		reply = ctl_attempt(&alarm_method, &request.base, &(int){0}, why);
+		reply = ctl_attempt(&alarm_method, &request.base, why);
 	if (reply != NULL && reply->header->cluster_id != target.source_id)
-		*why = "another cluster has responded";
+		why->text = "another cluster has responded";
 	return reply != NULL && reply->header->cluster_id == target.source_id;
 }
 
@@ -624,7 +626,7 @@ advised_disarm(void)
 static void
 switch_abort(void)
 {
-	const char *why;
+	CtlError why;
 
 	if (cutover.is_done)
 		return;
@@ -647,7 +649,7 @@ switch_abort(void)
 		ctl_complain(
 			"The switch was not made.  The alarm could not be disarmed (%s), so the old cluster "
 			"rejects writes.  Once its members are up, run `%s`",
-			why, advised_disarm());
+			why.text, advised_disarm());
 	else if (cutover.has_other_alarm)
 		ctl_complain("The switch was not made.  The old cluster rejects writes because of an alarm "
 					 "from another switch.  If no other switch is in progress, run `%s`",

@@ -26,7 +26,9 @@ typedef struct Source
 	Client *client; /* NULL after any failure */
 	Rpc *watch;
 	const char *endpoint;
-	char why[512];    /* the last failure */
+	char why[512]; /* the last failure */
+	Status status; /* of that failure */
+	int code;
 	int64_t revision; /* as of the last source_read() */
 	/* The verified history had this auth revision at the store revision `seen_auth_at`. */
 	uint64_t seen_auth_revision;
@@ -48,7 +50,7 @@ extern bool source_connect(const char *endpoint, bool *may_retry);
  * Closes the connection.  All calls on it except the watch must be closed.  What the watch has
  * received remains readable until source_end_watch().
  */
-extern void source_drop(const char *why);
+extern void source_drop(CtlError error);
 extern void source_end_watch(void);
 /* Does the last failure show that the old cluster has authentication, and refuses this command? */
 extern bool source_wants_credentials(void);

@@ -40,7 +40,7 @@ follow_check_interrupts(void)
 void
 source_refuse(const char *finding)
 {
-	source_drop(finding);
+	source_drop((CtlError){finding});
 	ctl_fail(EXIT_ERROR,
 			 "the old cluster %s.  It is at revision %" PRId64 " (%s).  The new cluster is intact "
 			 "at revision %" PRId64 ", and may have the only copy of some writes.  Check --from.  "
@@ -73,10 +73,9 @@ linearizable_read(void)
 }
 
 static Client *
-source_open(const char *endpoint, bool *absent, const char **why)
+source_open(const char *endpoint, CtlError *why)
 {
-	return ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), absent,
-					   why);
+	return ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), why);
 }
 
 /*
@@ -94,8 +93,8 @@ source_check_endpoints(void)
 	{
 		size_t index = i < ctl.endpoint_count ? i : first;
 		const Etcdserverpb__RangeResponse *reply = NULL;
-		const char *why;
-		Client *client = source_open(ctl.endpoints[index], &(bool){false}, &why);
+		CtlError why;
+		Client *client = source_open(ctl.endpoints[index], &why);
 
 		if (client != NULL)
 			reply = ctl_try(client, &range_method, &request.base, &why);
@@ -121,22 +120,23 @@ source_check_endpoints(void)
 bool
 source_connect(const char *endpoint, bool *may_retry)
 {
-	const char *why;
-	bool is_absent = false;
+	CtlError why;
 
 	Check(source.client == NULL && source.watch == NULL);
 	source.endpoint = endpoint;
-	source.client = source_open(endpoint, &is_absent, &why);
-	*may_retry |= source.client != NULL || is_absent;
+	source.client = source_open(endpoint, &why);
+	*may_retry |= source.client != NULL || why.is_absent;
 	if (source.client == NULL)
 		source_drop(why);
 	return source.client != NULL;
 }
 
 void
-source_drop(const char *why)
+source_drop(CtlError error)
 {
-	snprintf(source.why, sizeof(source.why), "%s", why);
+	snprintf(source.why, sizeof(source.why), "%s", error.text);
+	source.status = error.status;
+	source.code = error.code;
 	if (source.watch != NULL && source.client != NULL)
 		failed_client = source.client;
 	else
@@ -154,18 +154,12 @@ source_end_watch(void)
 	failed_client = NULL;
 }
 
-/* etcd's protocol tells these errors from other invalid arguments only by their texts. */
 bool
 source_wants_credentials(void)
 {
-	static const char *const refusals[] = {"user name is empty", "user name not found",
-										   "authentication failed", "permission denied",
-										   "invalid auth token"};
-
-	for (size_t i = 0; i < lengthof(refusals); i++)
-		if (strstr(source.why, ctl_printf("etcdserver: %s", refusals[i])) != NULL)
-			return true;
-	return false;
+	return source.status == RUSD_USER_EMPTY || source.status == RUSD_USER_NOT_FOUND ||
+		   source.status == RUSD_AUTH_FAILED || source.status == RUSD_PERMISSION_DENIED ||
+		   source.status == RUSD_INVALID_AUTH_TOKEN;
 }
 
 /* ---- calls ---- */
@@ -192,7 +186,7 @@ source_call(const RpcMethod *method, const ProtobufCMessage *request)
 	const ProtobufCFieldDescriptor *field =
 		protobuf_c_message_descriptor_get_field_by_name(method->reply, "header");
 	const Etcdserverpb__ResponseHeader *header;
-	const char *why;
+	CtlError why;
 	char *reply;
 
 	Check(field != NULL);
@@ -229,12 +223,12 @@ bool
 source_is_compacted(int64_t revision)
 {
 	Etcdserverpb__RangeRequest request = linearizable_read();
-	const char *why;
+	CtlError why;
 
 	request.revision = revision;
 	if (source.client == NULL || ctl_try(source.client, &range_method, &request.base, &why) != NULL)
 		return false;
-	if (strstr(why, "has been compacted") != NULL)
+	if (why.status == RUSD_COMPACTED)
 		return true;
 	source_drop(why);
 	return false;
@@ -246,7 +240,7 @@ source_users(CopiedUsers copied)
 	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 	const Etcdserverpb__AuthStatusResponse *reply = source_call(&auth_status_method, &request.base);
 
-	if (reply == NULL && strstr(source.why, "code = Unimplemented") != NULL)
+	if (reply == NULL && source.code == RPC_UNIMPLEMENTED)
 		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
 							 "first, or restore a snapshot of it");
 	if (reply != NULL && reply->authrevision < copied.revision)
@@ -263,7 +257,7 @@ source_users(CopiedUsers copied)
 bool
 source_save(const char *path)
 {
-	const char *why;
+	CtlError why;
 
 	/* The read makes the snapshot current, and renews an expired token. */
 	if (source_read() && snapshot_fetch(source.client, path, target.deadline, &why) != 0)
@@ -326,7 +320,7 @@ follow_hash_end(Client *client, Rpc *call, const char **why)
 	if (response != NULL)
 		ctl_keep(response);
 	else
-		*why = ctl_rpc_error(code, *why);
+		*why = ctl_rpc_error(code, *why).text;
 	rpc_close(call);
 	return (const Etcdserverpb__HashKVResponse *) response;
 }

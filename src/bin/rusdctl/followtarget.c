@@ -50,37 +50,35 @@ static struct
 /* The connection to the new cluster, or NULL. */
 static Client *target_client;
 
-/* The gRPC status of the last target_try(). */
-static int target_code;
-
 static void *
-target_send(const RpcMethod *method, const ProtobufCMessage *request, const char **why)
+target_send(const RpcMethod *method, const ProtobufCMessage *request, CtlError *why)
 {
 	ProtobufCMessage *reply;
 	char *text = NULL;
+	int code = client_receive(client_send(target_client, method, request, ctl.command_timeout),
+							  &reply, &text);
 
-	target_code = client_call(target_client, method, request, ctl.command_timeout, &reply, &text);
-	if (target_code == RPC_OK)
+	if (code == RPC_OK)
 	{
 		ctl_keep(reply);
 		return reply;
 	}
-	*why = ctl_rpc_error(target_code, text != NULL ? text : "out of memory");
+	*why = ctl_rpc_error(code, text != NULL ? text : "out of memory");
 	free(text);
 	return NULL;
 }
 
 static bool
-is_temporary(int code, const char *why)
+is_temporary(const CtlError *error)
 {
-	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED ||
-		   strstr(why, "too many requests") != NULL;
+	return error->code == RPC_UNAVAILABLE || error->code == RPC_DEADLINE_EXCEEDED ||
+		   error->status == RUSD_TOO_MANY_REQUESTS;
 }
 
-/* Repeats a call that needs credentials.  If these are refused, target_code stays as it is. */
+/* Repeats a call that needs credentials.  If these are refused, the code stays Unauthenticated. */
 static void *
 target_send_as(Access *access, const RpcMethod *method, const ProtobufCMessage *request,
-			   const char **why)
+			   CtlError *why)
 {
 	void *reply = NULL;
 
@@ -90,15 +88,15 @@ target_send_as(Access *access, const RpcMethod *method, const ProtobufCMessage *
 		return target_send(method, request, why);
 	}
 	ctl_know_password(access);
-	for (int i = 0; i < LOGINS_MAX && access->user != NULL && target_code == RPC_UNAUTHENTICATED;
+	for (int i = 0; i < LOGINS_MAX && access->user != NULL && reply == NULL &&
+					why->code == RPC_UNAUTHENTICATED;
 		 i++)
 	{
-		int code = ctl_log_in(target_client, &follow_login_method, access, why);
-
 		/* After a failed precondition it is no protected standby any more, as the call will show. */
-		if (code != RPC_OK && code != RPC_FAILED_PRECONDITION)
+		if (!ctl_log_in(target_client, &follow_login_method, access, why) &&
+			why->code != RPC_FAILED_PRECONDITION)
 		{
-			target_code = is_temporary(code, *why) ? code : target_code;
+			why->code = is_temporary(why) ? why->code : RPC_UNAUTHENTICATED;
 			break;
 		}
 		reply = target_send(method, request, why);
@@ -111,25 +109,24 @@ target_send_as(Access *access, const RpcMethod *method, const ProtobufCMessage *
  * *retryable if it may work elsewhere or later.
  */
 static void *
-target_try(const RpcMethod *method, const ProtobufCMessage *request, bool *retryable,
-		   const char **why)
+target_try(const RpcMethod *method, const ProtobufCMessage *request, bool *retryable, CtlError *why)
 {
 	void *reply = target_send(method, request, why);
 
-	if (target_code == RPC_UNAUTHENTICATED)
+	if (reply == NULL && why->code == RPC_UNAUTHENTICATED)
 		reply = target_send_as(&ctl.access, method, request, why);
-	if (target_code == RPC_UNAUTHENTICATED)
+	if (reply == NULL && why->code == RPC_UNAUTHENTICATED)
 		reply = target_send_as(&target.dest_user, method, request, why);
-	if (target_code == RPC_UNAUTHENTICATED)
+	if (reply == NULL && why->code == RPC_UNAUTHENTICATED)
 		ctl_fail(
 			EXIT_ERROR,
 			"the new cluster refuses this command (%s).  It has the old cluster's users as of "
 			"the last copy: name one with the root role in --user.  If the password has changed "
 			"since, or the certificate or token is valid only for the old cluster, add "
 			"--dest-user with a password that was copied",
-			*why);
+			why->text);
 	if (reply == NULL)
-		*retryable = is_temporary(target_code, *why);
+		*retryable = is_temporary(why);
 	return reply;
 }
 
@@ -153,7 +150,7 @@ target_check_header(const Etcdserverpb__ResponseHeader *header)
  * rolled back, and hide it by raising the revision.
  */
 static bool
-target_probe(bool *retryable, const char **why)
+target_probe(bool *retryable, CtlError *why)
 {
 	EntryFollow entry = {.action = FOLLOW_VERSIONS, .source = target.source_id};
 	Rusdpb__TakeRequest request = RUSDPB__TAKE_REQUEST__INIT;
@@ -171,26 +168,26 @@ target_probe(bool *retryable, const char **why)
  * if it became unavailable.  Otherwise exits.
  */
 static void
-handle_rejection(bool *retryable, const char *why)
+handle_rejection(bool *retryable, CtlError why)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const Etcdserverpb__StatusResponse *status;
-	bool follows_another = strstr(why, "follows another cluster") != NULL;
+	bool follows_another = why.status == RUSD_FOLLOWS_ANOTHER;
 
 	/* A promoted cluster with authentication rejects us, because we send no user name. */
-	if (strstr(why, "user name is empty") != NULL)
+	if (why.status == RUSD_USER_EMPTY)
 	{
 		target.is_promoted = target.revision > 0;
 		if (target.is_promoted)
 			return;
-		why = ctl_printf("%s (it must be empty, and started without a root password)", why);
+		why.text =
+			ctl_printf("%s (it must be empty, and started without a root password)", why.text);
 	}
-	else if (follows_another ||
-			 (target.revision > 0 && (strstr(why, "follows no other one") != NULL ||
-									  strstr(why, "data of its own") != NULL)))
+	else if (follows_another || (target.revision > 0 && (why.status == RUSD_NOT_FOLLOWING ||
+														 why.status == RUSD_NOT_EMPTY)))
 	{
 		/* A cluster that was emptied or restored does not follow either. */
-		status = target_try(&status_method, &request.base, retryable, &(const char *){NULL});
+		status = target_try(&status_method, &request.base, retryable, &(CtlError){0});
 		if (status == NULL && *retryable)
 			return;
 		if (status != NULL)
@@ -203,7 +200,7 @@ handle_rejection(bool *retryable, const char *why)
 		if (target.is_promoted)
 			return;
 	}
-	ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
+	ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why.text);
 }
 
 /*
@@ -221,16 +218,17 @@ target_call(const RpcMethod *method, const ProtobufCMessage *request)
 		const void *mark = ctl_mark();
 		const void *reply = NULL;
 		bool is_checked = target_client != NULL || target.revision == 0;
-		const char *why = NULL;
-		bool retryable = false;
+		CtlError why = {0};
+		bool retryable;
 
 		if (target_client == NULL)
-			target_client = ctl_open_as(&target.access, target.endpoints[endpoint],
-										ctl.dial_timeout, &retryable, &why);
+			target_client =
+				ctl_open_as(&target.access, target.endpoints[endpoint], ctl.dial_timeout, &why);
+		retryable = why.is_absent;
 		if (target_client != NULL && (is_checked || target_probe(&retryable, &why)))
 		{
 			reply = target_try(method, request, &retryable, &why);
-			if (target_code == RPC_UNIMPLEMENTED && method != &follow_take_method)
+			if (reply == NULL && why.code == RPC_UNIMPLEMENTED && method != &follow_take_method)
 				break;
 		}
 		if (reply != NULL)
@@ -240,10 +238,10 @@ target_call(const RpcMethod *method, const ProtobufCMessage *request)
 		if (target.is_promoted)
 			break;
 		if (!retryable || client_now() >= target.deadline)
-			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why);
+			ctl_fail(EXIT_ERROR, "request to the new cluster failed: %s", why.text);
 		if (!has_warned && endpoint + 1 == target.endpoint_count)
 		{
-			ctl_complain("waiting for the new cluster (%s)", why);
+			ctl_complain("waiting for the new cluster (%s)", why.text);
 			has_warned = true;
 		}
 		client_close(target_client);
@@ -456,13 +454,14 @@ target_hash(int64_t revision)
 bool
 target_save(const char *path)
 {
-	const char *why;
+	CtlError why;
 
 	Check(target_client != NULL);
 	if (snapshot_fetch(target_client, path, target.deadline, &why) == 0)
 		return true;
 	/* Without this snapshot the connection stays unverified. */
-	source_drop(ctl_printf("could not save a snapshot of the new cluster: %s", why));
+	source_drop(
+		(CtlError){ctl_printf("could not save a snapshot of the new cluster: %s", why.text)});
 	return false;
 }
 
@@ -861,7 +860,7 @@ typedef struct LeaseFetch
 	size_t in_flight;
 	EntryLeaseGrant *found;
 	size_t count;
-	const char *failure; /* NULL if no request has failed */
+	CtlError failure; /* its text is NULL if no request has failed */
 } LeaseFetch;
 
 /* Stores the response if it has arrived.  If the call has ended, closes it and returns true. */
@@ -885,7 +884,10 @@ collect_lease_response(LeaseFetch *fetch, Rpc *call)
 	if (!rpc_ended(call, &code, &why))
 		return false;
 	if (code != RPC_OK)
-		fetch->failure = ctl_printf("could not fetch a lease: %s", ctl_rpc_error(code, why));
+	{
+		fetch->failure = ctl_rpc_error(code, why);
+		fetch->failure.text = ctl_printf("could not fetch a lease: %s", fetch->failure.text);
+	}
 	rpc_close(call);
 	return true;
 }
@@ -906,7 +908,7 @@ fetch_lease_ttls(LeaseFetch *fetch)
 				fetch->in_flight--;
 			}
 			if (fetch->calls[i] != NULL || fetch->next == fetch->list->n_leases ||
-				fetch->failure != NULL)
+				fetch->failure.text != NULL)
 				continue;
 			fetch->calls[i] = rpc_open(client, &lease_time_method);
 			if (fetch->calls[i] == NULL)
@@ -936,7 +938,7 @@ fetch_leases(LeaseFetch *fetch)
 		return false;
 	fetch->found = ctl_alloc(fetch->list->n_leases * sizeof(*fetch->found));
 	fetch_lease_ttls(fetch);
-	if (fetch->failure != NULL)
+	if (fetch->failure.text != NULL)
 		source_drop(fetch->failure);
 	return source.client != NULL;
 }

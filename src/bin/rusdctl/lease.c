@@ -49,14 +49,14 @@ keepalive_disconnect(Renewals *r)
 static bool
 lease_connect_next(Renewals *r)
 {
-	const char *why = "out of memory";
+	CtlError why = {"out of memory"};
 
-	r->client = ctl_open(ctl.endpoints[r->endpoint], &(bool){false}, &why);
+	r->client = ctl_open(ctl.endpoints[r->endpoint], &why);
 	if (r->client != NULL)
 		r->stream = rpc_open(r->client, &lease_keep_alive_method);
 	if (r->stream != NULL)
 		return true;
-	snprintf(r->why, sizeof(r->why), "%s", why);
+	snprintf(r->why, sizeof(r->why), "%s", why.text);
 	keepalive_disconnect(r);
 	return false;
 }
@@ -79,11 +79,13 @@ await_answer(Renewals *r, int64_t deadline)
 		client_wait(r->client, NULL, 0, deadline);
 	if (answer == NULL)
 	{
-		snprintf(r->why, sizeof(r->why), "%s", ctl_rpc_error(code, why));
+		CtlError error = ctl_rpc_error(code, why);
+
+		snprintf(r->why, sizeof(r->why), "%s", error.text);
 		/* Does the server refuse it for lack of rights, and would refuse a new token too? */
 		r->is_refused = (code == RPC_INVALID_ARGUMENT || code == RPC_PERMISSION_DENIED ||
 						 code == RPC_UNAUTHENTICATED) &&
-						!ctl_is_old_token(r->client, why);
+						!ctl_is_old_token(r->client, error.status);
 	}
 	return answer;
 }
@@ -366,16 +368,15 @@ run_grant(int argc, char **argv)
 {
 	Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
 	const Etcdserverpb__LeaseGrantResponse *reply;
-	const char *why;
-	int status;
+	CtlError why;
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "lease grant command needs TTL argument");
-	if (!parse_int(argv[0], 10, &request.ttl, &why))
-		ctl_fail(EXIT_BAD_ARGS, "bad TTL (%s)", why);
-	reply = ctl_attempt(&lease_grant_method, &request.base, &status, &why);
+	if (!parse_int(argv[0], 10, &request.ttl, &why.text))
+		ctl_fail(EXIT_BAD_ARGS, "bad TTL (%s)", why.text);
+	reply = ctl_attempt(&lease_grant_method, &request.base, &why);
 	if (reply == NULL)
-		ctl_fail(status, "failed to grant lease (%s)", why);
+		ctl_fail(why.exit_status, "failed to grant lease (%s)", why.text);
 	print_lease(
 		reply->header,
 		(const Field[]){{"LEASE", "ID", "ID", FIELD_LEASE, (uint64_t) reply->id},
@@ -390,15 +391,14 @@ run_revoke(int argc, char **argv)
 {
 	Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
 	const void *reply;
-	const char *why;
-	int status;
+	CtlError why;
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "lease revoke command needs 1 argument");
 	request.id = lease_argument(argv[0]);
-	reply = ctl_attempt(&lease_revoke_method, &request.base, &status, &why);
+	reply = ctl_attempt(&lease_revoke_method, &request.base, &why);
 	if (reply == NULL)
-		ctl_fail(status, "failed to revoke lease (%s)", why);
+		ctl_fail(why.exit_status, "failed to revoke lease (%s)", why.text);
 	print_change(reply, (Field){"REVOKED", NULL, NULL, FIELD_LEASE, (uint64_t) request.id},
 				 ctl_printf("lease %s revoked", lease_id(request.id)));
 	return 0;
@@ -408,12 +408,11 @@ run_revoke(int argc, char **argv)
 static void *
 lease_ask(const RpcMethod *method, const ProtobufCMessage *request)
 {
-	int status;
-	const char *why;
-	void *reply = ctl_attempt(method, request, &status, &why);
+	CtlError why;
+	void *reply = ctl_attempt(method, request, &why);
 
 	if (reply == NULL)
-		ctl_fail(EXIT_BAD_CONNECTION, "%s", why);
+		ctl_fail(EXIT_BAD_CONNECTION, "%s", why.text);
 	return reply;
 }
 

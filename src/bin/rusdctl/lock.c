@@ -38,16 +38,15 @@ static const char *
 claim_revoke(Claim *claim)
 {
 	Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-	int status;
-	const char *why;
+	CtlError why;
 
 	if (!keeper_end(&claim->keeper))
 		return NULL;
 	request.id = claim->lease;
-	if (ctl_attempt(&lease_revoke_method, &request.base, &status, &why) != NULL ||
-		strcmp(why, "etcdserver: requested lease not found") == 0)
+	if (ctl_attempt(&lease_revoke_method, &request.base, &why) != NULL ||
+		why.status == RUSD_LEASE_NOT_FOUND)
 		return NULL;
-	return why;
+	return why.text;
 }
 
 /* If this fails, the key disappears when its lease ends. */
@@ -73,12 +72,11 @@ claim_give_up(Claim *claim, int status, const char *why)
 static void *
 claim_ask(Claim *claim, const RpcMethod *method, const ProtobufCMessage *request)
 {
-	int status;
-	const char *why;
-	void *reply = ctl_attempt(method, request, &status, &why);
+	CtlError why;
+	void *reply = ctl_attempt(method, request, &why);
 
 	if (reply == NULL)
-		claim_give_up(claim, status, why);
+		claim_give_up(claim, why.exit_status, why.text);
 	return reply;
 }
 
@@ -221,21 +219,20 @@ grant_lease(int64_t ttl, int64_t *asked)
 	request.ttl = ttl;
 	for (;;)
 	{
-		int status;
-		const char *why;
+		CtlError why;
 		const Etcdserverpb__LeaseGrantResponse *lease;
 
 		*asked = client_now();
-		lease = ctl_attempt(&lease_grant_method, &request.base, &status, &why);
+		lease = ctl_attempt(&lease_grant_method, &request.base, &why);
 		if (lease != NULL)
 			return lease;
 		/* What no other attempt can mend is told before the time of this one is over. */
 		if (client_now() - *asked < ctl.command_timeout / 2 || ctl.command_timeout <= 0)
-			ctl_fail(status, "%s", why);
+			ctl_fail(why.exit_status, "%s", why.text);
 		if (poll(&interrupt, 1, 0) > 0)
 			ctl_fail(EXIT_ERROR, "context canceled");
 		if (!is_told)
-			ctl_complain("waiting for the cluster (%s)", why);
+			ctl_complain("waiting for the cluster (%s)", why.text);
 		is_told = true;
 	}
 }

@@ -261,7 +261,8 @@ fetch_ttls(Report *report, MemberLink *members)
 	{
 		etcdserverpb__lease_time_to_live_request__init(&requests[i]);
 		requests[i].id = report->leases[i].id;
-		calls[i] = (Call){.request = &requests[i].base, .error = "no voting member is reachable"};
+		calls[i] =
+			(Call){.request = &requests[i].base, .error.text = "no voting member is reachable"};
 	}
 	for (size_t i = 0; i < report->responses->count; i++)
 		if (report->responses->replies[i] != NULL && !members[i].endpoint.member->islearner)
@@ -273,7 +274,7 @@ fetch_ttls(Report *report, MemberLink *members)
 		if (response != NULL)
 			report->leases[i].ttl = Max(response->ttl, 0);
 		else
-			error = calls[i].error;
+			error = calls[i].error.text;
 	}
 	if (error != NULL)
 		ctl_complain("could not get the remaining TTL of leases: %s", error);

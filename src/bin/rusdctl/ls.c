@@ -111,8 +111,7 @@ request_page(Listing *listing, Bytes from, int64_t limit)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
 	const Etcdserverpb__RangeResponse *reply;
-	const char *error;
-	int status;
+	CtlError error;
 
 	request.key = binary_of(from);
 	request.range_end = binary_of(listing->end);
@@ -120,14 +119,14 @@ request_page(Listing *listing, Bytes from, int64_t limit)
 	request.keys_only = true;
 	request.limit = Min(limit, listing->page_keys_max);
 	ctl.access.connect.response_max = RESPONSE_BYTES_MAX;
-	while ((reply = ctl_attempt(&range_method, &request.base, &status, &error)) == NULL &&
-		   ctl_attempt_code == RPC_RESOURCE_EXHAUSTED && request.limit > 1)
+	while ((reply = ctl_attempt(&range_method, &request.base, &error)) == NULL &&
+		   error.code == RPC_RESOURCE_EXHAUSTED && request.limit > 1)
 		listing->page_keys_max = request.limit = Max(request.limit / 8, 1);
 	if (reply == NULL && listing->lines > 0)
-		ctl_fail(status, "the listing of revision %" PRId64 " is incomplete: %s", listing->revision,
-				 error);
+		ctl_fail(error.exit_status, "the listing of revision %" PRId64 " is incomplete: %s",
+				 listing->revision, error.text);
 	if (reply == NULL)
-		ctl_fail(status, "%s", error);
+		ctl_fail(error.exit_status, "%s", error.text);
 	if (reply->header == NULL || reply->count < (int64_t) reply->n_kvs + (reply->more != 0) ||
 		(reply->count > 0 && reply->n_kvs == 0))
 		ctl_fail(EXIT_ERROR, "the server's count of keys contradicts its response");

@@ -49,15 +49,15 @@ find_member(const char *word, uint64_t *id, const char **why)
 	const Etcdserverpb__MemberListResponse *list;
 	const Etcdserverpb__Member *found = NULL;
 	bool is_id = parse_id(word, id, why);
-	const char *error;
-	int status;
+	CtlError error;
 
 	if (*word == '\0' || (is_id && strlen(word) >= FULL_ID_DIGITS))
 		return is_id;
 	request.linearizable = true;
-	list = ctl_attempt(&member_list_method, &request.base, &status, &error);
+	list = ctl_attempt(&member_list_method, &request.base, &error);
 	if (list == NULL && !is_id)
-		ctl_fail(status, "could not look up member %s: %s", quoted(word, strlen(word)), error);
+		ctl_fail(error.exit_status, "could not look up member %s: %s", quoted(word, strlen(word)),
+				 error.text);
 	for (size_t i = 0; list != NULL && i < list->n_members; i++)
 	{
 		const Etcdserverpb__Member *member = list->members[i];
@@ -278,16 +278,13 @@ member_raft_term(void)
 
 /* Repeats a membership change while the cluster refuses it as premature.  NULL on failure. */
 static void *
-member_change_when_ready(const RpcMethod *method, const ProtobufCMessage *request, int *status,
-						 const char **error)
+member_change_when_ready(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
 	int64_t deadline = client_now() + Max(ctl.command_timeout, WITNESS_WAIT_NS);
 	void *reply;
 
-	while ((reply = ctl_attempt(method, request, status, error)) == NULL &&
-		   client_now() < deadline &&
-		   (strstr(*error, status_text(RUSD_UNHEALTHY)) != NULL ||
-			strstr(*error, status_text(RUSD_LEARNER_NOT_READY)) != NULL))
+	while ((reply = ctl_attempt(method, request, error)) == NULL && client_now() < deadline &&
+		   (error->status == RUSD_UNHEALTHY || error->status == RUSD_LEARNER_NOT_READY))
 		ctl_pause();
 	return reply;
 }
@@ -299,26 +296,22 @@ add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
 	Etcdserverpb__MemberPromoteRequest promotion = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
 	const Etcdserverpb__MemberUpdateResponse *reply;
 	const Etcdserverpb__MemberAddResponse *added;
-	const char *error;
-	int status;
+	CtlError error;
 
 	for (int attempt = 1;; attempt++)
 	{
 		Etcdserverpb__MemberRemoveRequest removal = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
 		uint64_t term = member_raft_term();
 
-		added = member_change_when_ready(&member_add_method, &request->base, &status, &error);
+		added = member_change_when_ready(&member_add_method, &request->base, &error);
 		if (added == NULL)
-			ctl_fail(status, "%s", error);
+			ctl_fail(error.exit_status, "%s", error.text);
 		if (added->member == NULL)
 			ctl_fail(EXIT_ERROR, "the response contains no member");
 		promotion.id = added->member->id;
-		reply = member_change_when_ready(&member_promote_method, &promotion.base, &status, &error);
+		reply = member_change_when_ready(&member_promote_method, &promotion.base, &error);
 		if (reply != NULL || attempt == WITNESS_ATTEMPTS ||
-			strstr(error, status_text(RUSD_LEARNER_NOT_READY)) == NULL)
-			break;
-		error = ctl_printf("%s", error);
-		if (member_raft_term() == term)
+			error.status != RUSD_LEARNER_NOT_READY || member_raft_term() == term)
 			break;
 		/* [witness-2] The member that added it may have restarted, or run an older version. */
 		fprintf(stderr, "The leader has changed: removing the witness and adding it again\n");
@@ -326,11 +319,11 @@ add_and_promote_witness(const Etcdserverpb__MemberAddRequest *request)
 		(void) ctl_call(&member_remove_method, &removal.base);
 	}
 	if (reply == NULL)
-		ctl_fail(status,
+		ctl_fail(error.exit_status,
 				 "the witness was added but not promoted: %s\n"
 				 "It needs at least two voters, and all must be able to update its record.\n"
 				 "Check `%s`, then run `%s`",
-				 error, advised_text((Advised){"endpoint status --cluster -w table"}),
+				 error.text, advised_text((Advised){"endpoint status --cluster -w table"}),
 				 advised_text((Advised){ctl_printf("member promote %" PRIx64, promotion.id)}));
 	member_print_change(&reply->base, reply->header, reply->members, reply->n_members, promotion.id,
 						"added as voting witness to");
@@ -545,17 +538,17 @@ run_defrag(int argc, char **argv)
 		const char *endpoint = a.endpoints[i].address;
 		int64_t began = client_now();
 		const Etcdserverpb__DefragmentResponse *reply;
-		const char *error = "";
+		CtlError error = {""};
 		const char *took;
 
 		reply = ctl_ask(endpoint, &defragment_method, &request.base, &error);
 		took = go_duration(client_now() - began);
-		table_add(&table, (const char *const[]){endpoint, yes_no(reply != NULL), took, error});
+		table_add(&table, (const char *const[]){endpoint, yes_no(reply != NULL), took, error.text});
 		a.replies[i] = (const ProtobufCMessage *) reply;
 		a.failed |= reply == NULL;
 		if (reply == NULL)
 			ctl_complain("Failed to defragment etcd member[%s]. took %s. (%s)", endpoint, took,
-						 error);
+						 error.text);
 		else if (ctl.format == OUTPUT_SIMPLE)
 			printf("Finished defragmenting etcd member[%s]. took %s\n", endpoint, took);
 		else if (ctl.format == OUTPUT_FIELDS)
@@ -575,11 +568,9 @@ run_defrag(int argc, char **argv)
 
 /* Did the member refuse because it does not lead, or because the cluster has no leader? */
 static bool
-is_leadership_error(const char *error)
+is_leadership_error(Status status)
 {
-	return strstr(error, status_text(RUSD_NOT_LEADER)) != NULL ||
-		   strstr(error, status_text(RUSD_NO_LEADER)) != NULL ||
-		   strstr(error, status_text(RUSD_LEADER_CHANGED)) != NULL;
+	return status == RUSD_NOT_LEADER || status == RUSD_NO_LEADER || status == RUSD_LEADER_CHANGED;
 }
 
 /*
@@ -599,16 +590,16 @@ find_leader(bool may_wait, uint64_t *leader)
 	*leader = 0;
 	for (; count < ctl.endpoint_count && found == NULL; count++)
 	{
-		const char *endpoint = ctl.endpoints[count], *error = NULL;
-		bool is_absent = false;
-		Client *client = ctl_open_as(
-			&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), &is_absent, &error);
+		const char *endpoint = ctl.endpoints[count];
+		CtlError error = {0};
+		Client *client =
+			ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), &error);
 		const Etcdserverpb__StatusResponse *r =
 			client != NULL ? ctl_try(client, &status_method, &request.base, &error) : NULL;
 
-		is_unsettled |= client == NULL && is_absent;
+		is_unsettled |= client == NULL && error.is_absent;
 		client_close(client);
-		errors[count] = r == NULL ? error : NULL;
+		errors[count] = r == NULL ? error.text : NULL;
 		asked = ctl_printf("%s%s%s", asked, count > 0 ? " " : "", endpoint);
 		if (r == NULL)
 			continue;
@@ -637,13 +628,13 @@ run_move_leader(int argc, char **argv)
 	Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
 	const Etcdserverpb__MoveLeaderResponse *reply;
 	int64_t deadline;
-	const char *error;
+	CtlError error;
 	uint64_t leader;
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "move-leader command needs 1 argument");
-	if (!find_member(argv[0], &request.targetid, &error))
-		ctl_fail(EXIT_BAD_ARGS, "%s", error);
+	if (!find_member(argv[0], &request.targetid, &error.text))
+		ctl_fail(EXIT_BAD_ARGS, "%s", error.text);
 	deadline = client_now() + ctl.command_timeout;
 	for (;; ctl_pause())
 	{
@@ -655,8 +646,8 @@ run_move_leader(int argc, char **argv)
 		reply = ctl_ask(endpoint, &move_leader_method, &request.base, &error);
 		if (reply != NULL)
 			break;
-		if (!may_wait || !is_leadership_error(error))
-			ctl_fail(EXIT_ERROR, "%s", error);
+		if (!may_wait || !is_leadership_error(error.status))
+			ctl_fail(EXIT_ERROR, "%s", error.text);
 	}
 	if (print_encoded(&reply->base))
 		return 0;
@@ -684,18 +675,18 @@ ask_to_finish_upgrade(MemberLink *members, size_t count, bool may_wait)
 
 	for (size_t i = 0; i < count; i++)
 	{
-		const char *error;
+		CtlError error;
 		const Rusdpb__UpgradeResponse *reply =
 			ask_member(&members[i], &finish_upgrade_method, &request.base, &error);
 
 		if (reply != NULL)
 			return reply;
-		if (reason == NULL || (!is_refused && !is_leadership_error(error)))
-			reason = error;
-		lacks_leader |= is_leadership_error(error);
+		if (reason == NULL || (!is_refused && !is_leadership_error(error.status)))
+			reason = error.text;
+		lacks_leader |= is_leadership_error(error.status);
 		/* A member is missing or too old, and no election changes that. */
-		is_refused |=
-			strstr(error, "code = FailedPrecondition") != NULL || strcmp(error, NOT_RUSD) == 0;
+		is_refused |= (error.code == RPC_FAILED_PRECONDITION && !error.is_etcd) ||
+					  error.code == RPC_UNIMPLEMENTED;
 	}
 	if (may_wait && lacks_leader && !is_refused)
 		return NULL;

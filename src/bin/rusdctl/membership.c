@@ -39,16 +39,13 @@ Flag member_declare_flags[] = {
 
 /* Any other error may come from a member that is joining, leaving or without a leader. */
 static bool
-is_final_error(const char *error)
+is_final_error(const CtlError *error)
 {
-	static const char *const texts[] = {"code = InvalidArgument", "code = Unimplemented",
-										"permission denied",      "authentication failed",
-										"user name is empty",     "invalid auth token"};
-
-	for (size_t i = 0; i < lengthof(texts); i++)
-		if (strstr(error, texts[i]) != NULL)
-			return true;
-	return strstr(error, status_text(RUSD_LEVEL_TOO_LOW)) != NULL;
+	return (error->code == RPC_INVALID_ARGUMENT && !error->is_etcd) ||
+		   error->code == RPC_UNIMPLEMENTED || error->status == RUSD_PERMISSION_DENIED ||
+		   error->status == RUSD_AUTH_FAILED || error->status == RUSD_USER_EMPTY ||
+		   error->status == RUSD_INVALID_AUTH_TOKEN || error->status == RUSD_LEVEL_TOO_LOW ||
+		   error->status == RUSD_NO_PASSWORD_USER;
 }
 
 static const char *
@@ -88,7 +85,7 @@ run_member_declare(int argc, char **argv)
 	Rusdpb__DeclareRequest request = RUSDPB__DECLARE_REQUEST__INIT;
 	const Rusdpb__DeclareResponse *last = NULL;
 	int64_t deadline = membership_deadline();
-	const char *error = "";
+	CtlError error = {""};
 	Client *client = NULL;
 	size_t next = 0;
 
@@ -107,14 +104,13 @@ run_member_declare(int argc, char **argv)
 	do
 	{
 		const Rusdpb__DeclareResponse *reply = NULL;
-		bool is_absent;
 
 		if (client == NULL)
-			client = ctl_open(ctl.endpoints[next++ % ctl.endpoint_count], &is_absent, &error);
+			client = ctl_open(ctl.endpoints[next++ % ctl.endpoint_count], &error);
 		if (client != NULL)
 			reply = ctl_try(client, &declare_method, &request.base, &error);
-		if (reply == NULL && is_final_error(error))
-			ctl_fail(EXIT_ERROR, "%s", error);
+		if (reply == NULL && is_final_error(&error))
+			ctl_fail(EXIT_ERROR, "%s", error.text);
 		if (reply == NULL)
 		{
 			client_close(client);
@@ -126,7 +122,7 @@ run_member_declare(int argc, char **argv)
 			 poll(NULL, 0, POLL_MS) <= 0);
 	client_close(client);
 	if (last == NULL)
-		ctl_fail(EXIT_ERROR, "%s", error);
+		ctl_fail(EXIT_ERROR, "%s", error.text);
 	if (!last->done)
 		ctl_fail(
 			EXIT_ERROR,
@@ -154,12 +150,10 @@ fetch_declared(void)
 	Rusdpb__DeclareRequest request = RUSDPB__DECLARE_REQUEST__INIT;
 	int64_t timeout = ctl.command_timeout;
 	const Rusdpb__DeclareResponse *reply;
-	const char *error;
-	int status;
 
 	request.show = true;
 	ctl.command_timeout = Min(timeout, SHOW_NS);
-	reply = ctl_attempt(&declare_method, &request.base, &status, &error);
+	reply = ctl_attempt(&declare_method, &request.base, &(CtlError){0});
 	ctl.command_timeout = timeout;
 	return reply;
 }

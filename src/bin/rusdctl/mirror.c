@@ -97,15 +97,14 @@ connect_destination(void)
 	while (dest.client == NULL)
 	{
 		const void *mark = ctl_mark();
-		const char *why;
-		bool absent;
+		CtlError why;
 
-		dest.client = ctl_open_as(&dest.access, dest.endpoint, ctl.dial_timeout, &absent, &why);
-		if (dest.client == NULL && (!absent || (dest.told == 0 && client_now() >= deadline)))
-			mirror_fail(EXIT_BAD_CONNECTION, why);
+		dest.client = ctl_open_as(&dest.access, dest.endpoint, ctl.dial_timeout, &why);
+		if (dest.client == NULL && (!why.is_absent || (dest.told == 0 && client_now() >= deadline)))
+			mirror_fail(EXIT_BAD_CONNECTION, why.text);
 		if (dest.client == NULL && dest.told > 0 && !is_told)
 		{
-			ctl_complain("waiting for the destination (%s)", why);
+			ctl_complain("waiting for the destination (%s)", why.text);
 			is_told = true;
 		}
 		ctl_release(mark);
@@ -118,7 +117,7 @@ static void
 commit(void)
 {
 	Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
-	const char *why;
+	CtlError why;
 
 	if (batch.size.ops == 0)
 		return;
@@ -131,7 +130,7 @@ commit(void)
 	}
 	connect_destination();
 	if (ctl_try(dest.client, &txn_method, &request.base, &why) == NULL)
-		mirror_fail(EXIT_ERROR, why);
+		mirror_fail(EXIT_ERROR, why.text);
 	dest.total += (int64_t) batch.size.ops;
 	batch.size = (BatchSize){0};
 }

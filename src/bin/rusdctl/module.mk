@@ -27,6 +27,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/decompress.o
 RUSDCTL_OBJS += src/bin/rusdctl/support.o
 RUSDCTL_OBJS += src/bin/rusdctl/discovery.o
 RUSDCTL_OBJS += src/bin/rusdctl/endpoint.o
+RUSDCTL_OBJS += src/bin/rusdctl/errors.o
 RUSDCTL_OBJS += src/bin/rusdctl/follow.o
 RUSDCTL_OBJS += src/bin/rusdctl/followhistory.o
 RUSDCTL_OBJS += src/bin/rusdctl/followsource.o

@@ -95,21 +95,21 @@ read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const c
 	*code = RPC_OK;
 	for (size_t attempts = 1;; attempts++)
 	{
-		const char *why = NULL;
-		bool is_absent = false;
-		void *reply;
+		CtlError why = {0};
 
 		ctl.access.connect.response_max = cluster.has_huge_value ? 0 : RESPONSE_BYTES_MAX;
 		if (cluster.client == NULL)
-			cluster.client = ctl_open(ctl.endpoints[cluster.next_endpoint++ % ctl.endpoint_count],
-									  &is_absent, &why);
+			cluster.client =
+				ctl_open(ctl.endpoints[cluster.next_endpoint++ % ctl.endpoint_count], &why);
 		if (cluster.client != NULL)
 		{
-			*code = ctl_call_on(cluster.client, &range_method, &request->base, &reply, error);
-			if (*code == RPC_OK)
-				return is_same_cluster(((Etcdserverpb__RangeResponse *) reply)->header, error)
-						   ? reply
-						   : NULL;
+			const Etcdserverpb__RangeResponse *reply =
+				ctl_try(cluster.client, &range_method, &request->base, &why);
+
+			*code = reply != NULL ? RPC_OK : why.code;
+			if (reply != NULL)
+				return is_same_cluster(reply->header, error) ? reply : NULL;
+			*error = why.text;
 			cluster_disconnect();
 			/* A learner responds with FailedPrecondition. */
 			if (!is_transient(*code) && *code != RPC_FAILED_PRECONDITION)
@@ -117,8 +117,8 @@ read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const c
 			may_recover = true;
 		}
 		else if (*code == RPC_OK)
-			*error = why;
-		may_recover |= is_absent;
+			*error = why.text;
+		may_recover |= why.is_absent;
 		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
 			return NULL;
 		ctl_pause();
@@ -269,7 +269,7 @@ cluster_quota_status(void)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const Etcdserverpb__StatusResponse *status =
-		ctl_try(cluster.client, &status_method, &request.base, &(const char *){NULL});
+		ctl_try(cluster.client, &status_method, &request.base, &(CtlError){0});
 
 	return status != NULL && status->dbsizequota != 0 ? status : NULL;
 }
@@ -280,17 +280,18 @@ cluster_times(uint64_t wall_ms)
 	Rusdpb__RevisionTimesRequest request = RUSDPB__REVISION_TIMES_REQUEST__INIT;
 
 	request.at_ms = wall_ms;
-	return ctl_try(cluster.client, &revision_times_method, &request.base, &(const char *){NULL});
+	return ctl_try(cluster.client, &revision_times_method, &request.base, &(CtlError){0});
 }
 
 bool
 cluster_is_rusd(void)
 {
 	Rusdpb__UpgradeRequest request = RUSDPB__UPGRADE_REQUEST__INIT;
+	CtlError error;
 
 	/* This only reads the feature level.  Even a refusal shows that the server has the method. */
-	return ctl_call_on(cluster.client, &upgrade_method, &request.base, &(void *){NULL},
-					   &(const char *){NULL}) != RPC_UNIMPLEMENTED;
+	return ctl_try(cluster.client, &upgrade_method, &request.base, &error) != NULL ||
+		   error.code != RPC_UNIMPLEMENTED;
 }
 
 /* A missing key has the mod_revision 0. */
@@ -313,8 +314,7 @@ cluster_write(const Step *steps, size_t count, const char **error)
 {
 	Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
 	const Etcdserverpb__TxnResponse *response;
-	void *reply;
-	int code;
+	CtlError why = {0};
 
 	Check(cluster.client != NULL);
 	request.n_compare = request.n_success = count;
@@ -328,15 +328,15 @@ cluster_write(const Step *steps, size_t count, const char **error)
 		request.success[i] = batch_operation(as_binary(steps[i].before.key),
 											 key_exists(&steps[i].after) ? &value : NULL);
 	}
-	code = ctl_call_on(cluster.client, &txn_method, &request.base, &reply, error);
-	if (is_transient(code))
+	response = ctl_try(cluster.client, &txn_method, &request.base, &why);
+	*error = why.text;
+	if (response == NULL && is_transient(why.code))
 	{
 		cluster_disconnect();
 		return WRITE_UNCERTAIN;
 	}
-	if (code != RPC_OK)
-		return code == RPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
-	response = reply;
+	if (response == NULL)
+		return why.code == RPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
 	if (!is_same_cluster(response->header, error))
 		return WRITE_MISROUTED;
 	*error = "other clients keep changing the keys";

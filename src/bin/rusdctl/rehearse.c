@@ -55,8 +55,8 @@ warn_not_compared(const char *why)
 static const char *
 fetch_metrics(const char *endpoint)
 {
-	const char *page = http_get(endpoint, "/metrics", &ctl.access.connect, ctl.command_timeout,
-								&(const char *){NULL});
+	const char *page =
+		http_get(endpoint, "/metrics", &ctl.access.connect, ctl.command_timeout, &(CtlError){0});
 
 	return page != NULL ? page : "";
 }
@@ -128,7 +128,7 @@ revision_due(void)
 		lower_due(&due, live.members[i].endpoint);
 		if (list == NULL)
 			list = ctl_ask(live.members[i].endpoint, &member_list_method, &request.base,
-						   &(const char *){NULL});
+						   &(CtlError){0});
 	}
 	for (size_t i = 0; list != NULL && i < list->n_members; i++)
 	{
@@ -254,7 +254,7 @@ check_not_ahead(const char *endpoint, int64_t revision)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
 	const Etcdserverpb__RangeResponse *response;
-	const char *error;
+	CtlError error;
 
 	request.key = (ProtobufCBinaryData){1, (uint8_t[]){0}};
 	request.count_only = true;
@@ -270,7 +270,7 @@ static bool
 rehearsal_hash(const Archive *archive, RestoredHash *hash)
 {
 	Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
-	const char *error = "the target lies in an older history";
+	CtlError error = {"the target lies in an older history"};
 
 	if (live.count == 0)
 		return false;
@@ -291,7 +291,7 @@ rehearsal_hash(const Archive *archive, RestoredHash *hash)
 		*hash = (RestoredHash){response->hash, archive->revision, response->compact_revision};
 		return true;
 	}
-	warn_not_compared(error);
+	warn_not_compared(error.text);
 	return false;
 }
 
@@ -328,7 +328,7 @@ rehearsal_check(int64_t wait_ns, bool is_wait_given)
 {
 	static const RestoreCheck check = {.awaits = rehearsal_awaits, .hash = rehearsal_hash};
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-	const char *error = "no endpoint responds";
+	CtlError error = {"no endpoint responds"};
 
 	if (!is_given("endpoints") && !is_given("discovery-srv"))
 		return NULL;
@@ -352,6 +352,6 @@ rehearsal_check(int64_t wait_ns, bool is_wait_given)
 	live.began = client_now();
 	if (live.count > 0)
 		return &check;
-	warn_not_compared(error);
+	warn_not_compared(error.text);
 	return NULL;
 }

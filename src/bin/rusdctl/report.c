@@ -380,11 +380,9 @@ print_key_count(void)
 {
 	Rusdpb__UsageRequest request = RUSDPB__USAGE_REQUEST__INIT;
 	const Rusdpb__UsageResponse *usage;
-	const char *why;
-	int status;
 
 	request.live_only = true;
-	usage = ctl_attempt(&usage_method, &request.base, &status, &why);
+	usage = ctl_attempt(&usage_method, &request.base, &(CtlError){0});
 	if (usage != NULL && usage->total != NULL && usage->header != NULL)
 		printf("<li>%s at revision %" PRId64 ".</li>\n", count_text(usage->total->keys, "key"),
 			   usage->header->revision);
@@ -701,10 +699,8 @@ print_budgets(void)
 	Rusdpb__BudgetListRequest request = RUSDPB__BUDGET_LIST_REQUEST__INIT;
 	const Rusdpb__BudgetListResponse *list;
 	BudgetRow rows[BUDGET_ROWS_MAX];
-	const char *why;
-	int status;
 
-	list = ctl_attempt(&budget_list_method, &request.base, &status, &why);
+	list = ctl_attempt(&budget_list_method, &request.base, &(CtlError){0});
 	if (list == NULL || list->n_budgets == 0)
 		return;
 	puts("<h2>Budgets</h2><div class=table><table><tr><th>of</th><th>what</th><th>limit</th>"
@@ -844,7 +840,7 @@ fetch_statistics(void)
 										   .stats = stats};
 		if (stats != NULL)
 			report.members[i].status =
-				ask_member(&members[i], &status_method, &status.base, &(const char *){NULL});
+				ask_member(&members[i], &status_method, &status.base, &(CtlError){0});
 		if (stats != NULL && stats->n_steps > 0)
 			first = Min(first, stats->steps[0]->time_ms);
 	}

@@ -3,9 +3,9 @@
  *	  A connection to a server, and the calls on it: unary calls, and streams with many requests
  *	  and answers.
  *
- * client_call() makes a unary call and waits for its answer.  An Rpc is a stream.  A Client may
- * have many open streams at a time.  client_call() can be used meanwhile: what arrives for the
- * streams waits in them.
+ * client_send() and client_receive() make a unary call.  An Rpc is a stream.  A Client may have
+ * many open streams at a time.  Unary calls can be made meanwhile: what arrives for the streams
+ * waits in them.
  *
  * The functions for an Rpc never wait.  Only client_wait() does: it waits for all streams at once,
  * and for other descriptors that the command needs.  So a command is one loop:
@@ -80,6 +80,7 @@ extern void client_wait(Client *client, struct pollfd *others, size_t other_coun
 #define RPC_UNKNOWN 2
 #define RPC_INVALID_ARGUMENT 3
 #define RPC_DEADLINE_EXCEEDED 4
+#define RPC_NOT_FOUND 5
 #define RPC_PERMISSION_DENIED 7
 #define RPC_RESOURCE_EXHAUSTED 8
 #define RPC_FAILED_PRECONDITION 9
@@ -99,18 +100,11 @@ typedef struct RpcMethod
 	bool is_serial;    /* a member executes one such call at a time, and may take a while */
 } RpcMethod;
 
-/*
- * Returns the gRPC status.  If it is RPC_OK, the caller must free *reply with
- * protobuf_c_message_free_unpacked().  Otherwise the caller must free *error.
- */
-extern int client_call(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
-					   int64_t timeout_ns, ProtobufCMessage **reply, char **error);
-
 typedef struct Rpc Rpc;
 
 /*
- * The two halves of client_call(), for pipelining.  Pass each result of client_send(), even NULL, to
- * client_receive(), which closes it.
+ * Pass each result of client_send(), even NULL, to client_receive(), which closes it and returns the
+ * gRPC status.  The caller must free *reply after RPC_OK, and otherwise *error.
  */
 extern Rpc *client_send(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
 						int64_t timeout_ns);
@@ -122,7 +116,7 @@ extern int client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error);
  */
 extern Rpc *rpc_open(Client *client, const RpcMethod *method);
 
-/* Copies a request.  The next client_wait() or client_call() sends it. */
+/* Copies a request.  The next client_wait() or client_receive() sends it. */
 extern void rpc_send(Rpc *rpc, const ProtobufCMessage *request);
 
 /* Tells the server that no further requests will come.  It may still send answers. */

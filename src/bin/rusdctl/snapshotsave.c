@@ -187,7 +187,7 @@ take_answers(Rpc *stream, void (*take)(Bytes data), Progress *progress)
 
 /* Returns 0, or an exit status with the reason in *why. */
 static int
-snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, const char **why)
+snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, CtlError *why)
 {
 	Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
 	/* Without a file to remove, a signal may end the program, even while it waits for a reader. */
@@ -212,7 +212,7 @@ snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, con
 	}
 	progress_end(&progress);
 	if (is_late)
-		*why = "context deadline exceeded";
+		*why = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
 	else if (code != RPC_OK)
 		*why = ctl_rpc_error(code, text);
 	rpc_close(stream);
@@ -220,7 +220,7 @@ snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, con
 }
 
 int
-snapshot_fetch(Client *client, const char *path, int64_t deadline, const char **why)
+snapshot_fetch(Client *client, const char *path, int64_t deadline, CtlError *why)
 {
 	int status;
 
@@ -294,7 +294,7 @@ check_stdout(int argc)
 static Client *
 connect_to_only_endpoint(void)
 {
-	const char *why;
+	CtlError why;
 	Client *client;
 
 	if (ctl.endpoint_count != 1)
@@ -302,7 +302,7 @@ connect_to_only_endpoint(void)
 				 "snapshot must be requested to one selected node, not multiple [%s]",
 				 joined(ctl.endpoints, ctl.endpoint_count, " "));
 	if ((client = ctl_await(ctl.endpoints[0], &why)) == NULL)
-		ctl_fail(EXIT_BAD_CONNECTION, "%s", why);
+		ctl_fail(EXIT_BAD_CONNECTION, "%s", why.text);
 	/* Otherwise a signal could end the program and leave an unfinished file. */
 	if (!to_stdout)
 		(void) interrupt_fd();
@@ -315,7 +315,7 @@ run_snapshot_save(int argc, char **argv)
 	/* There is no limit unless the option is given. */
 	int64_t deadline = is_given("command-timeout") ? client_now() + ctl.command_timeout : INT64_MAX;
 	bool is_stream = to_stdout || compresses;
-	const char *why = NULL;
+	CtlError why = {0};
 	Client *client;
 	int file, status = 0;
 
@@ -336,7 +336,7 @@ run_snapshot_save(int argc, char **argv)
 		data_export(from_data_dir, file);
 	client_close(client);
 	if (status != 0)
-		ctl_fail(status, "%s", why);
+		ctl_fail(status, "%s", why.text);
 	if (is_stream)
 		snapshot_stream_end();
 	if (!to_stdout)

@@ -252,15 +252,6 @@ print_all_fields(const Rusdpb__UsageResponse *r)
 
 /* ---- what to do next ---- */
 
-static bool
-has_error(const Etcdserverpb__StatusResponse *status, const char *text)
-{
-	for (size_t i = 0; i < status->n_errors; i++)
-		if (strstr(status->errors[i], text) != NULL)
-			return true;
-	return false;
-}
-
 /* Returns true if `bytes` are more than SIGNIFICANT_PERCENT of the data file. */
 static bool
 is_significant(uint64_t bytes, const Etcdserverpb__StatusResponse *status)
@@ -272,34 +263,28 @@ is_significant(uint64_t bytes, const Etcdserverpb__StatusResponse *status)
 static const char *
 suggest_action(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageResponse *usage)
 {
-	const char *own_alarm =
-		ctl_printf("memberID:%" PRIu64 " alarm:NOSPACE", status->header->member_id);
+	MemberErrors errors = member_errors(status);
 	uint64_t size = (uint64_t) status->dbsize;
 	uint64_t quota = (uint64_t) Max(status->dbsizequota, 0);
 	uint64_t unused = size - Min((uint64_t) status->dbsizeinuse, size);
 	/* Keys removed by a large range delete are not counted, but use space until a compaction. */
 	bool has_old = is_significant(usage->total->old_bytes, status) ||
 				   (uint64_t) status->dbsizeinuse / 2 > total_bytes(usage->total);
-	bool is_refused = has_error(status, "alarm:NOSPACE");
-	bool is_disk_full = has_error(status, "its disk is full");
-	/*
-	 * In this state the server applies the quota to the space in use, and clears the alarm itself.
-	 */
-	bool clears_itself = has_error(status, "full: ");
 
-	if (!is_refused && !is_disk_full && (quota == 0 || size < quota / 4 * 3))
+	if (!errors.has_nospace && !errors.is_disk_full && (quota == 0 || size < quota / 4 * 3))
 		return NULL;
 	/* If it is already compacted at its newest revision, another compaction removes nothing. */
 	if (has_old && usage->compact_revision < status->header->revision)
 		return ctl_printf("%s compaction --physical %" PRId64 " removes old versions", ctl.name,
 						  status->header->revision);
-	if (is_significant(unused, status) && !clears_itself)
+	if (is_significant(unused, status) && !errors.is_full)
 		return ctl_printf("%s defrag --cluster releases %s", ctl.name, human_bytes(unused));
-	if (is_disk_full)
+	if (errors.is_disk_full)
 		return "the disk of the data directory is full: free some space";
-	if (is_refused && !has_error(status, own_alarm))
+	if (errors.has_nospace && !errors.has_own_nospace)
 		return "another member is full: find it with \"endpoint status --cluster\" and query it";
-	if (is_refused && !clears_itself && size < quota && is_significant(quota - size, status))
+	if (errors.has_nospace && !errors.is_full && size < quota &&
+		is_significant(quota - size, status))
 		return ctl_printf("%s alarm disarm lets clients write again", ctl.name);
 	return "delete keys, or start the members with a larger --quota-backend-bytes";
 }
@@ -307,14 +292,16 @@ suggest_action(const Etcdserverpb__StatusResponse *status, const Rusdpb__UsageRe
 static void
 print_state(const Etcdserverpb__StatusResponse *status)
 {
+	MemberErrors errors = member_errors(status);
+
 	printf("Data file %s, in use %s", human_bytes((uint64_t) status->dbsize),
 		   human_bytes((uint64_t) status->dbsizeinuse));
 	if (status->dbsizequota > 0)
 		printf(", quota %s", human_bytes((uint64_t) status->dbsizequota));
-	if (has_error(status, "full: what exists goes on"))
+	if (errors.is_degraded)
 		puts(".  New keys are refused until space is freed.\n");
 	else
-		puts(has_error(status, "alarm:NOSPACE") ? ".  Writes are refused: NOSPACE.\n" : ".\n");
+		puts(errors.has_nospace ? ".  Writes are refused: NOSPACE.\n" : ".\n");
 }
 
 /* ---- the command ---- */
@@ -328,8 +315,6 @@ static size_t
 print_preview(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusResponse *status)
 {
 	const char *terminal = getenv("TERM");
-	const char *why;
-	int code;
 	View view = {.has_old_versions = false};
 	Table table;
 
@@ -337,7 +322,7 @@ print_preview(const Rusdpb__UsageRequest *request, const Etcdserverpb__StatusRes
 		strcmp(terminal, "dumb") == 0)
 		return 0;
 	/* An error is ignored here.  The call that counts everything will report it. */
-	view.reply = ctl_attempt(&usage_method, &request->base, &code, &why);
+	view.reply = ctl_attempt(&usage_method, &request->base, &(CtlError){0});
 	if (view.reply == NULL || view.reply->gave_up)
 		return 0;
 	view.has_budgets = has_budgets(view.reply);

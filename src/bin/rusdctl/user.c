@@ -60,20 +60,19 @@ run_enable(int argc, char **argv)
 	Etcdserverpb__AuthRoleAddRequest role = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
 	Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
 	char root[] = "root";
-	int status;
-	const char *why;
+	CtlError why;
 
 	(void) argv;
 	refuse_arguments(argc, "enable");
-	if (ctl_attempt(&auth_enable_method, &request.base, &status, &why) == NULL)
+	if (ctl_attempt(&auth_enable_method, &request.base, &why) == NULL)
 	{
-		if (strcmp(why, "etcdserver: root user does not have root role") != 0)
-			ctl_fail(status, "%s", why);
+		if (why.status != RUSD_ROOT_ROLE_NOT_EXIST)
+			ctl_fail(why.exit_status, "%s", why.text);
 		/* The user "root" gets the role "root", which may not exist yet. */
 		role.name = grant.user = grant.role = root;
-		if (ctl_attempt(&role_add_method, &role.base, &status, &why) == NULL &&
-			strcmp(why, "etcdserver: role name already exists") != 0)
-			ctl_fail(status, "%s", why);
+		if (ctl_attempt(&role_add_method, &role.base, &why) == NULL &&
+			why.status != RUSD_ROLE_EXISTS)
+			ctl_fail(why.exit_status, "%s", why.text);
 		(void) ctl_call(&user_grant_role_method, &grant.base);
 		(void) ctl_call(&auth_enable_method, &request.base);
 	}

@@ -137,19 +137,18 @@ static void
 watch_connect_next(void)
 {
 	const void *mark = ctl_mark();
-	bool is_absent = false;
-	const char *why;
+	CtlError why;
 
 	if (all.tried == 0)
 		all.since = client_now();
 	else if (all.tried % ctl.endpoint_count == 0)
 		watch_end_round();
 	all.tried++;
-	all.client = ctl_open(ctl.endpoints[all.endpoint], &is_absent, &why);
+	all.client = ctl_open(ctl.endpoints[all.endpoint], &why);
 	all.endpoint = (all.endpoint + 1) % ctl.endpoint_count;
-	all.may_serve |= all.client != NULL || is_absent;
+	all.may_serve |= all.client != NULL || why.is_absent;
 	if (all.client == NULL)
-		snprintf(all.why_not, sizeof(all.why_not), "%s", why);
+		snprintf(all.why_not, sizeof(all.why_not), "%s", why.text);
 	ctl_release(mark);
 	if (all.client == NULL)
 		return;
@@ -188,9 +187,9 @@ end_watch(Watch *watch)
  * brings a new token.  Returns false if the server has refused the new token too.
  */
 static bool
-wants_new_token(const char *why)
+wants_new_token(Status status)
 {
-	if (all.is_renewed || !ctl_is_old_token(all.client, why))
+	if (all.is_renewed || !ctl_is_old_token(all.client, status))
 		return false;
 	all.is_renewed = true;
 	return true;
@@ -204,9 +203,9 @@ goes_on_elsewhere(int code, const char *why)
 
 	/* We never cancel this stream, so RPC_CANCELLED may come from a proxy. */
 	if (code != RPC_OK && code != RPC_UNAVAILABLE && code != RPC_INTERNAL &&
-		code != RPC_CANCELLED && !wants_new_token(why))
+		code != RPC_CANCELLED && !wants_new_token(server_status(why)))
 		return false;
-	snprintf(all.why_not, sizeof(all.why_not), "%s", ctl_rpc_error(code, why));
+	snprintf(all.why_not, sizeof(all.why_not), "%s", ctl_rpc_error(code, why).text);
 	ctl_release(mark);
 	watcher_disconnect();
 	ctl_pause();
@@ -256,7 +255,7 @@ watch_take_answer(WatchNews *news, Etcdserverpb__WatchResponse *r)
 	*news = (WatchNews){watch, r, NULL};
 	if (watch == NULL || r->header == NULL)
 		return false;
-	if (r->canceled && wants_new_token(r->cancel_reason))
+	if (r->canceled && wants_new_token(server_status(r->cancel_reason)))
 	{
 		watcher_disconnect();
 		return false;
@@ -362,7 +361,7 @@ watcher_next(WatchNews *news, struct pollfd *others, size_t other_count)
 		}
 		else if (!goes_on_elsewhere(code, why))
 		{
-			*news = (WatchNews){all.first, &ended, ctl_rpc_error(code, why)};
+			*news = (WatchNews){all.first, &ended, ctl_rpc_error(code, why).text};
 			end_watch(all.first);
 			if (all.first == NULL)
 				watcher_disconnect();

@@ -76,3 +76,5 @@ test_session_memory_EXTRA := test/unit/fixtures/check_failed.o
 test_session_memory_OBJS := src/backend/api/session/memory.o
 test_session_memory_LIBS := -lpthread
 UNIT_TESTS += test_txn_checks
+UNIT_TESTS += test_ctl_errors
+test_ctl_errors_EXTRA := fe/src/bin/rusdctl/errors.o fe/src/bin/rusdctl/support.o

@@ -156,6 +156,7 @@ stream_handshake(Stream *stream)
 	{
 		const char *reason = tls_library_error();
 
+		stream->got_alert = (SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0;
 		if (stream->error[0] == '\0')
 			snprintf(stream->error, sizeof(stream->error), "%s", reason);
 		return RUSD_INVALID;

@@ -57,6 +57,7 @@ typedef struct Stream
 	bool pending;    /* stream_read() has more bytes, which were already taken from the socket */
 	bool failed;     /* TLS is broken: nothing can be read or written */
 	bool is_revoked; /* the handshake has failed because a CRL lists the other side's chain */
+	bool got_alert;  /* the handshake has failed because the other side sent a TLS alert */
 	/*
 	 * For an accepted connection, the address that it comes from.  For an outgoing one, the host
 	 * that was given to tls_connect().

@@ -1,0 +1,118 @@
+/*
+ * errors.c
+ *	  Classifies the errors that servers send.  No other file of rusdctl examines their texts.
+ *
+ * etcd's protocol has no error numbers, so only the text distinguishes errors with the same code.
+ *
+ * src/bin/rusdctl/errors.c
+ */
+#include "rusd_fe.h"
+
+#include "base/ipc/condition.h"
+#include "ctl.h"
+
+static bool
+has_prefix(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Ignores the code, which differs between versions of etcd and behind its gRPC proxy. */
+Status
+server_status(const char *message)
+{
+	size_t length;
+	bool is_own;
+
+	/* A watch's cancel_reason, or a proxy's error, wraps the original one. */
+	while (has_prefix(message, "rpc error: ") && strstr(message, " desc = ") != NULL)
+		message = strstr(message, " desc = ") + strlen(" desc = ");
+	/* In rusd's own errors, a second colon starts advice, which differs between versions. */
+	is_own = has_prefix(message, "rusd: ");
+	length = is_own ? 6 + strcspn(message + 6, ":") : strlen(message);
+	for (Status status = RUSD_OK + 1; status < RUSD_STATUS_COUNT; status++)
+	{
+		const char *text = status_text(status);
+
+		if (strncmp(text, message, length) == 0 &&
+			(text[length] == '\0' || (is_own && text[length] == ':')))
+			return status;
+	}
+	/* The former wording of a released server. */
+	if (has_prefix(message, "rusd: not all members of the cluster know this kind of request"))
+		return RUSD_LEVEL_TOO_LOW;
+	return RUSD_OK;
+}
+
+CtlError
+ctl_rpc_error(int code, const char *message)
+{
+	CtlError error = {.code = code, .status = server_status(message), .exit_status = EXIT_ERROR};
+
+	/* The server knows the deadline too, and may report it first, with another code. */
+	if (code == RPC_DEADLINE_EXCEEDED || strcmp(message, status_text(RUSD_DEADLINE_EXCEEDED)) == 0)
+	{
+		error.status = RUSD_DEADLINE_EXCEEDED;
+		error.text = status_text(error.status);
+		return error;
+	}
+	/* etcd's client library knows these errors, and no others that have the code Unknown. */
+	error.is_etcd = has_prefix(message, "etcdserver: ") &&
+					(code != RPC_UNKNOWN || error.status == RUSD_TOO_MANY_REQUESTS ||
+					 error.status == RUSD_NOT_ENOUGH_STARTED);
+	error.text = error.is_etcd ? ctl_printf("%s", message)
+							   : ctl_printf("rpc error: code = %s desc = %s",
+											code >= RPC_OK && code <= RPC_UNAUTHENTICATED
+												? grpc_code_name(code)
+												: ctl_printf("Code(%d)", code),
+											message);
+	return error;
+}
+
+void
+ctl_error_append(CtlError *error, const CtlError *other)
+{
+	if (error->text == NULL)
+		*error = *other;
+	else if (strstr(error->text, other->text) == NULL)
+		error->text = ctl_printf("%s; %s", error->text, other->text);
+}
+
+/* The advice after a semicolon differs between versions. */
+static bool
+is_unfit(const char *error)
+{
+#define RUSD_CONDITION(symbol, name, effect, detail, text)                                         \
+	if (EFFECT_##effect > EFFECT_WARNING && strncmp(error, text, strcspn(text, ";")) == 0)         \
+		return true;
+#include "base/ipc/conditionlist.h"
+#undef RUSD_CONDITION
+	return false;
+}
+
+MemberErrors
+member_errors(const Etcdserverpb__StatusResponse *response)
+{
+	uint64_t member = response->header != NULL ? response->header->member_id : 0;
+	MemberErrors found = {0};
+
+	for (size_t i = 0; i < response->n_errors; i++)
+	{
+		const char *error = response->errors[i];
+		uint64_t owner;
+		bool is_own = sscanf(error, "memberID:%" SCNu64, &owner) != 1 || owner == member;
+		bool is_nospace = strstr(error, "alarm:NOSPACE") != NULL;
+
+		found.is_ill |= is_own && server_status(error) != RUSD_NO_LEADER;
+		found.has_nospace |= is_nospace;
+		found.has_own_nospace |= is_nospace && has_prefix(error, "memberID:") && is_own;
+		found.is_disk_full |= has_prefix(error, "its disk is full");
+		found.is_full |= has_prefix(error, "full: ");
+		found.is_degraded |= has_prefix(error, "full: what exists goes on");
+		if (found.witness == NULL && has_prefix(error, "the witness "))
+			found.witness = error;
+		if (found.unfit == NULL && is_unfit(error))
+			found.unfit = error;
+	}
+	return found;
+}

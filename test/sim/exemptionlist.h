@@ -18,7 +18,7 @@ EXEMPTION(nothing_to_restore, "the run ends: no member and no backup is left",
 EXEMPTION(out_of_member_ids, "the run ends: the simulator has no more member IDs",
 		  [IN_AUTO] = 2)
 EXEMPTION(no_core, "no fault lasts, because the members have no stable majority",
-		  [IN_LIVENESS] = 5)
+		  [IN_LIVENESS] = 1)
 EXEMPTION(floors_end_seed, "the run ends: vote floors leave no majority",
 		  [IN_LOST_LOGS] = 360)
 /* ---- lost data ---- */
@@ -39,10 +39,10 @@ EXEMPTION(empty_joins_other, "an empty member follows another history that has a
 EXEMPTION(floor_of_other_history, "a leader of another history changes a vote floor",
 		  [IN_DISASTERS] = 2, [IN_REPAIRS] = 2)
 EXEMPTION(unknown_outcome, "a snapshot hides the outcome of a write",
-		  [IN_ORDINARY] = 40, [IN_DISASTERS] = 15, [IN_REPAIRS] = 30, [IN_AUTO] = 3, [IN_LIVENESS] = 80)
+		  [IN_ORDINARY] = 40, [IN_DISASTERS] = 15, [IN_REPAIRS] = 30, [IN_AUTO] = 3, [IN_LIVENESS] = 65)
 /* ---- help from outside ---- */
 EXEMPTION(repair_given_up, "a member cannot repair itself",
-		  [IN_DISASTERS] = 220, [IN_REPAIRS] = 80, [IN_AUTO] = 25, [IN_LIVENESS] = 10)
+		  [IN_DISASTERS] = 220, [IN_REPAIRS] = 80, [IN_AUTO] = 25, [IN_LIVENESS] = 3)
 EXEMPTION(no_repair_source, "no member can supply an intact store",
 		  [IN_DISASTERS] = 6, [IN_REPAIRS] = 12, [IN_LIVENESS] = 1)
 EXEMPTION(corrupt_before_election, "a store is corrupt before the first election",
@@ -59,11 +59,11 @@ EXEMPTION(removed_member_kept, "a removed member returns, because the witness lo
 		  [IN_ORDINARY] = 5, [IN_LIVENESS] = 3)
 /* ---- lasting faults ---- */
 EXEMPTION(leader_outside_core, "members need not catch up with a faulty leader that commits",
-		  [IN_LIVENESS] = 10)
-EXEMPTION(witness_costs_term, "a leader that has asked the witness may start a new term",
-		  [IN_LIVENESS] = 5)
-EXEMPTION(lag_on_thin_link, "a healthy member on a thin link ends its watches",
 		  [IN_LIVENESS] = 3)
+EXEMPTION(witness_costs_term, "a leader that has asked the witness may start a new term",
+		  [IN_LIVENESS] = 1)
+EXEMPTION(lag_on_thin_link, "a healthy member on a thin link ends its watches",
+		  [IN_LIVENESS] = 1)
 EXEMPTION(slow_loser, "on slow disks, the loser of the witness's vote keeps its watches longer",
 		  [IN_LIVENESS] = 3)
 /* ---- the archive ---- */

@@ -516,9 +516,11 @@ run_defrag(int argc, char **argv)
 	{
 		if (data_is_etcd(data_dir))
 			ctl_fail(EXIT_ERROR,
-					 "%s is an etcd data directory: use etcdutl defrag, or rusdctl import, which "
-					 "copies only live data",
-					 data_dir);
+					 "%s is an etcd data directory: use `etcdutl defrag %s`, or `%s`, which copies "
+					 "only live data",
+					 data_dir, advised_word("--data-dir=", data_dir),
+					 advised_text((Advised){"import --data-dir=NEW_DIR",
+											.added = advised_word("--from-data-dir=", data_dir)}));
 		data_check_stopped(data_dir);
 		/*
 		 * When it stopped, a checkpoint has cut off the free end of the data file.  Free pages in the

@@ -12,6 +12,7 @@
 
 #include "backup/verify/verify.h"
 #include "base/port/filelock.h"
+#include "base/utils/advice.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/segment.h"
@@ -30,7 +31,12 @@ find_member(Directory *directory, const char *wal_path)
 	if (stat(path, &st) != 0 || (S_ISDIR(st.st_mode) && access(path, X_OK) != 0))
 		return report_error(path, "%s", strerror(errno));
 	if (!S_ISDIR(st.st_mode))
-		return report_error(path, "not a directory: for a backup, use rusdctl snapshot status");
+	{
+		ShellCommand command = advice_begin(ADVICE_BUFFER, "snapshot status");
+
+		shell_add_text(&command, "", path);
+		return report_error(path, "not a directory: for a backup, use `%s`", shell_text(&command));
+	}
 	if (kind == DIR_UNREADABLE && !facts.data->has_rusd_files)
 		return report_error(facts.cause->path, "%s", strerror(facts.cause->error));
 	if (*wal_path != '\0' && access(wal_path, F_OK) != 0)

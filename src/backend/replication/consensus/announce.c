@@ -7,6 +7,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/advice.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 #include "etcdformat/ids/ids.h"
@@ -336,6 +337,7 @@ raise_level(Consensus *c)
 		if (!level_may_rise(c))
 			log_info("all members support a higher feature level: it is enabled after "
 					 "--level-delay or by rusdctl finish-upgrade; rollback is possible until then",
+					 LOG_ONLINE("finish-upgrade", "finish-upgrade"),
 					 LOG_UNSIGNED("cluster-level", c->level), LOG_UNSIGNED("known", entry.level));
 	}
 	if (levels->known_ns == 0 || !level_may_rise(c) ||

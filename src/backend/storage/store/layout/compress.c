@@ -23,6 +23,7 @@
 #include <zstd_errors.h>
 
 #include "base/port/crc32c.h"
+#include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "layout_int.h"
@@ -390,7 +391,7 @@ report_bad_frame(PageAccess *access, const RangeItem *item)
 {
 	log_error("a compressed value is corrupt although its pages are valid: check this machine's "
 			  "memory, and replace the member or, if it is the only one, run rusdctl salvage",
-			  LOG_INTEGER("mod-revision", item->mod_revision));
+			  LOG_SALVAGE, LOG_INTEGER("mod-revision", item->mod_revision));
 	page_report_value(access);
 }
 

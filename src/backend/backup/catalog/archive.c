@@ -287,9 +287,9 @@ check_refusal(Archive *archive)
 	else
 		(void) archive_fail(
 			archive, RUSD_INVALID, "",
-			RAN_AT_ONCE
-			"run `%s`; to keep that cluster instead, run the keep-this-command in its server log",
-			CHOOSE(archive->history));
+			RAN_AT_ONCE "remove its file %s, or run `%s`; to keep that cluster instead, run the "
+						"keep-this-command in its server log",
+			archive->listed.refusal, CHOOSE(archive->history));
 	return archive_doubt(archive, RUSD_INVALID);
 }
 

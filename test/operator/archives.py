@@ -16,6 +16,7 @@ from copies import value_of
 from invariants import RESTORE_MESSAGE, Ack, Violation
 from machine import Keyspace, Machine
 from node import PATIENCE, SLOW_DISK
+from printed import commands_in
 from world import ARCHIVE_TIMEOUT_S, World
 
 POLL_SECONDS = 0.5
@@ -214,7 +215,10 @@ def check_not_usurped(world: World, owners: list[Machine]) -> None:
 def check_retention(world: World, archive: str, revision: int | None = None) -> None:
     """With daily backups, a run is far shorter than the recovery window, so a revision that was restorable stays so."""
     def restores(wanted: int) -> bool:
-        return not restore(world, copy_archive(world, archive), "right", "--to-revision=%d" % wanted)
+        """After a rollback of all volumes, a restore asks which directory is meant."""
+        failure = restore(world, copy_archive(world, archive), "right", "--to-revision=%d" % wanted)
+        choices = commands_in(failure, "snapshot restore") if failure and "another history has reached it too" in failure else []
+        return not failure or any(world.run_shell(choice.text, "proof").returncode == 0 for choice in choices)
 
     if world.has_short_window:
         return

@@ -230,10 +230,12 @@ class World:
         self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
         return done
 
-    def run_shell(self, command: str) -> subprocess.CompletedProcess[str]:
+    def run_shell(self, command: str, user: str = "operator") -> subprocess.CompletedProcess[str]:
         """The shell has the operator's credentials, and an endpoint so that nothing ever uses the default one."""
-        environment = {**os.environ, **(self.bucket.configure("operator") if self.bucket else {}), "RUSDCTL_ENDPOINTS": self.lab.endpoint,
+        environment = {**os.environ, "RUSDCTL_ENDPOINTS": self.lab.endpoint,
                        "PATH": self.options.programs + ":" + os.environ["PATH"]}
+        if self.bucket:
+            environment |= self.bucket.configure(user, path=os.path.join(self.scratch, "copy") if user == "proof" else None)
         if "password" in self.setup:
             environment["RUSDCTL_USER"] = "root:" + PASSWORD
         done = subprocess.run(["bash", "-c", command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "advise.h"
+#include "base/port/fork.h"
 #include "c.h"
 #include "ctl.h"
 
@@ -153,10 +154,9 @@ start_clients(Running *r)
 
 	if (pipe2(permits, O_CLOEXEC) != 0 || pipe2(outcomes, O_CLOEXEC) != 0)
 		ctl_fail(EXIT_ERROR, "could not create a pipe: %s", strerror(errno));
-	fflush(stdout);
 	for (int i = 0; i < r->load->clients; i++)
 	{
-		pid_t pid = fork();
+		pid_t pid = fork_process(OUTLIVES_PARENT);
 
 		if (pid < 0)
 			ctl_fail(EXIT_ERROR, "could not start client %d: %s", i + 1, strerror(errno));

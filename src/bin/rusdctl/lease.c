@@ -8,11 +8,11 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "../common/jsontext.h"
+#include "base/port/fork.h"
 #include "ctl.h"
 
 /* ==== renewals ==== */
@@ -166,17 +166,13 @@ is_alive(const Etcdserverpb__LeaseKeepAliveResponse *reply)
 void
 keeper_start(Program *keeper, int64_t lease, int64_t until)
 {
-	pid_t command = getpid();
 	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		ctl_fail(EXIT_ERROR, "could not create a pipe: %s", strerror(errno));
-	fflush(stdout);
-	keeper->pid = fork();
+	keeper->pid = fork_process(DIES_WITH_PARENT);
 	if (keeper->pid == 0)
 	{
-		if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != command)
-			_exit(EXIT_ERROR);
 		/*
 		 * Close all connections of the command in this process.  Otherwise they would stay open
 		 * after the command has closed them.  The pipe is closed when this process ends, which

@@ -20,6 +20,7 @@
 #include "backup/takeover/takeover.h"
 #include "base/port/filelock.h"
 #include "base/port/forbidden.h"
+#include "base/port/fork.h"
 #include "base/port/fs.h"
 #include "base/port/scratch.h"
 #include "base/utils/config.h"
@@ -261,10 +262,9 @@ export_start(const char *directory, int file, int reading_end)
 				 advised_text((Advised){"import --data-dir=NEW_DIR",
 										.added = advised_word("--from-data-dir=", directory)}));
 	data_check_stopped(directory);
-	fflush(stdout);
 	/* An inherited SIG_IGN would discard the exit status. */
 	(void) signal(SIGCHLD, SIG_DFL);
-	child = fork();
+	child = fork_process(OUTLIVES_PARENT);
 	if (child < 0)
 		ctl_fail(EXIT_ERROR, "could not start the export: %s", strerror(errno));
 	if (child == 0)

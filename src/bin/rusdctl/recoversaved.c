@@ -8,6 +8,7 @@
  *
  * src/bin/rusdctl/recoversaved.c
  */
+#include "base/port/fork.h"
 #include "rusd_fe.h"
 
 #include <dirent.h>
@@ -364,7 +365,7 @@ is_still_readable(Saved *candidate, const Origin *origin, const Plan *plan)
 
 	(void) signal(SIGCHLD, SIG_DFL);
 	/* The two processes share the file's offset, so neither may have read ahead. */
-	if (fflush(stdout) != 0 || fflush(candidate->file.stream) != 0 || (child = fork()) < 0)
+	if (fflush(candidate->file.stream) != 0 || (child = fork_process(DIES_WITH_PARENT)) < 0)
 		ctl_fail(EXIT_ERROR, "could not check the saved source: %s", strerror(errno));
 	if (child == 0)
 	{

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/port/fork.h"
 #include "ctl.h"
 #include "rehearse.h"
 #include "remotearchive.h"
@@ -313,7 +314,7 @@ has_usable_access(void)
 	pid_t child;
 
 	(void) fflush(NULL);
-	child = fork();
+	child = fork_process(OUTLIVES_PARENT);
 	if (child == 0)
 	{
 		prepare_access();

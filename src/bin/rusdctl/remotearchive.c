@@ -11,12 +11,12 @@
 
 #include <ftw.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/catalog/lineage.h"
+#include "base/port/fork.h"
 #include "ctl.h"
 #include "remotearchive.h"
 
@@ -106,7 +106,6 @@ remote_archive_record_all(Catalog *catalog, bool has_succeeded)
 static void
 remote_archive_supervise(const Archive *archive)
 {
-	pid_t parent = getpid();
 	sigset_t signals, before;
 	pid_t child;
 	int status;
@@ -118,11 +117,9 @@ remote_archive_supervise(const Archive *archive)
 	sigaddset(&signals, SIGTERM);
 	(void) sigprocmask(SIG_BLOCK, &signals, &before);
 	(void) fflush(NULL);
-	child = fork();
+	child = fork_process(DIES_WITH_PARENT);
 	if (child == 0)
 	{
-		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-			_exit(EXIT_ERROR);
 		(void) sigprocmask(SIG_SETMASK, &before, NULL);
 		return;
 	}

@@ -30,7 +30,7 @@ UNIT_TESTS += test_resolve
 test_resolve_OBJS := src/backend/base/port/clock.o $(RESOLVE_OBJS)
 test_resolve_EXTRA := test/unit/fixtures/check_failed.o
 UNIT_TESTS += test_shmem test_latch test_ring test_publish test_interest test_leases test_tokens
-IPC_TEST_OBJS := src/backend/base/port/forbidden.o \
+IPC_TEST_OBJS := src/backend/base/port/forbidden.o src/backend/base/port/fork.o \
 	$(addprefix src/backend/base/ipc/,shmem.o publish.o slot.o condition.o latch.o ring.o replyqueue.o process.o inject.o \
 	interest.o interests.o tables.o) \
 	$(LOG_OBJS) $(RESOLVE_OBJS) src/backend/base/port/mapped.o src/backend/base/port/crc32c.o

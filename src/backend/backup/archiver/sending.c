@@ -8,7 +8,6 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,6 +15,7 @@
 #include "archiver_int.h"
 #include "base/ipc/process.h"
 #include "base/port/crc32c.h"
+#include "base/port/fork.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -71,14 +71,10 @@ command_run(const char *command, const char *name)
 {
 	CommandLine *line = LARGE_STATIC(CommandLine);
 	int dev_null = open("/dev/null", O_RDONLY);
-	sigset_t none;
 
 	expand_command(line, command, name);
 	/* Set all signals to their defaults, as a shell does for a program that it starts. */
-	for (int number = 1; number < NSIG; number++)
-		(void) signal(number, SIG_DFL);
-	sigemptyset(&none);
-	(void) sigprocmask(SIG_SETMASK, &none, NULL);
+	signals_reset((const int[]){0});
 	if (dev_null >= 0)
 		(void) dup2(dev_null, STDIN_FILENO);
 	/* The command must not inherit the node's locks and shared memory [archive-5]. */
@@ -127,8 +123,7 @@ sending_run(const Job *job, Destination *place)
 pid_t
 sending_begin(const Job *job, Destination place)
 {
-	pid_t parent = getpid();
-	pid_t pid = fork();
+	pid_t pid = fork_process(DIES_WITH_PARENT);
 
 	if (pid < 0)
 	{
@@ -139,8 +134,6 @@ sending_begin(const Job *job, Destination place)
 	(void) setpgid(pid, pid);
 	if (pid > 0)
 		return pid;
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(SEND_FAILED);
 	if (*config.archive_command != '\0')
 		command_run(config.archive_command, job->name);
 	_exit((int) sending_run(job, &place));

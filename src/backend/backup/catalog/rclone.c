@@ -13,7 +13,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -21,6 +20,7 @@
 
 #include "backup/catalog/catalog.h"
 #include "base/port/clock.h"
+#include "base/port/fork.h"
 #include "storage_int.h"
 
 #define RCLONE_ARGUMENTS_MAX 12
@@ -97,19 +97,13 @@ rclone_set_environment(void)
 
 /* `files` become the standard input, output and error. */
 does_not_return static void
-rclone_exec(const char *program, const char *const *arguments, const int files[3], pid_t parent)
+rclone_exec(const char *program, const char *const *arguments, const int files[3])
 {
 	char *argv[RCLONE_ARGUMENTS_MAX + 2] = {(char *) (uintptr_t) program};
-	sigset_t none;
 
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(1);
 	for (int i = 0; i < RCLONE_ARGUMENTS_MAX && arguments[i] != NULL; i++)
 		argv[i + 1] = (char *) (uintptr_t) arguments[i];
-	for (int number = 1; number < NSIG; number++)
-		(void) signal(number, SIG_DFL);
-	sigemptyset(&none);
-	(void) sigprocmask(SIG_SETMASK, &none, NULL);
+	signals_reset((const int[]){0});
 	for (int i = 0; i < 3; i++)
 		if (dup2(files[i], i) < 0)
 			_exit(1);
@@ -132,19 +126,17 @@ rclone_begin(Rclone *rclone, Storage *storage, const char *const *arguments, con
 	int given = memfd_create("rclone-input", MFD_CLOEXEC);
 	int own = input != NULL ? 0 : 1;
 	int ends[2] = {-1, -1};
-	pid_t parent = getpid();
 
 	*rclone = (Rclone){storage, -1, -1, memfd_create("rclone-errors", MFD_CLOEXEC),
 					   timeout_s != 0 ? timeout_s : RCLONE_DEFAULT_TIMEOUT_S};
 	if (given >= 0 && rclone->errors >= 0 &&
 		(input == NULL || storage_write_to(&given, (const uint8_t *) input, strlen(input))) &&
 		lseek(given, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0)
-		rclone->pid = fork();
+		rclone->pid = fork_process(DIES_WITH_PARENT);
 	if (rclone->pid == 0)
 		rclone_exec(storage->program, arguments,
 					input != NULL ? (int[]){given, ends[1], rclone->errors}
-								  : (int[]){ends[0], rclone->errors, rclone->errors},
-					parent);
+								  : (int[]){ends[0], rclone->errors, rclone->errors});
 	if (rclone->pid < 0)
 		(void) storage_fail(storage, "could not start rclone: %s", strerror(errno));
 	if (given >= 0)

@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,6 +22,7 @@
 #include "backup/restore/restore.h"
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
+#include "base/port/fork.h"
 #include "base/port/largestatic.h"
 #include "base/port/sharedmap.h"
 #include "base/utils/advice.h"
@@ -241,7 +241,6 @@ static bool
 recover_build_in_child(Recovery *recovery, Catalog *catalog, const char *members)
 {
 	char reason[INSTANT_TEXT_SIZE];
-	pid_t parent = getpid();
 	int wait_status = 0;
 	pid_t pid;
 
@@ -254,11 +253,10 @@ recover_build_in_child(Recovery *recovery, Catalog *catalog, const char *members
 	if (!recover_find_end(recovery, catalog))
 		return false;
 	recovery->error[0] = '\0';
-	pid = fork();
+	pid = fork_process(DIES_WITH_PARENT);
 	if (pid == 0)
 	{
-		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == parent)
-			recovery->is_built = recover_build(recovery, catalog);
+		recovery->is_built = recover_build(recovery, catalog);
 		_exit(0);
 	}
 	if (pid < 0 || waitpid(pid, &wait_status, 0) != pid)
@@ -596,19 +594,17 @@ bool
 recover_archived_end(uint64_t history_id, LogPosition *end)
 {
 	ArchiveReply reply = {.history_id = history_id};
-	pid_t parent = getpid(), pid;
+	pid_t pid;
 	int ends[2];
 	bool is_read;
 
 	*end = (LogPosition){0};
 	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
 		return true;
-	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork()) < 0)
+	if (pipe2(ends, O_CLOEXEC) != 0 || (pid = fork_process(DIES_WITH_PARENT)) < 0)
 		log_stop("could not fork", LOG_TEXT("kind", "restore"), LOG_ERRNO(errno));
 	if (pid == 0)
 	{
-		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-			_exit(1);
 		(void) signal(SIGALRM, SIG_DFL);
 		alarm(COMPARE_LIMIT_S);
 		if (*config.archive_remote != '\0')

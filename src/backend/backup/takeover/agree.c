@@ -11,11 +11,11 @@
 
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/format/logposition.h"
+#include "base/port/fork.h"
 #include "base/port/largestatic.h"
 #include "base/port/sharedmap.h"
 #include "base/utils/advice.h"
@@ -117,8 +117,7 @@ static bool
 probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_ERROR_SIZE])
 {
 	ProbeResult *result = shared_map_anonymous(sizeof(*result));
-	pid_t parent = getpid();
-	pid_t pid = result == MAP_FAILED ? -1 : fork();
+	pid_t pid = result == MAP_FAILED ? -1 : fork_process(DIES_WITH_PARENT);
 	int wait_status = -1;
 
 	if (pid == 0)
@@ -127,8 +126,6 @@ probe_confined(const EtcdMember *member, ProbeReport *response, char error[PEER_
 
 		for (uint32_t i = 0; i < member->url_count; i++)
 			urls[i] = member->urls[i];
-		if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-			_exit(1);
 		takeover_unlock();
 		waiting_channel_close(false, false);
 		confine(CONFINE_PEER_OUTGOING);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/port/forbidden.h"
+#include "base/port/fork.h"
 
 /* ==== filters that return an error ==== */
 
@@ -79,7 +80,7 @@ static bool
 kills_child(long call)
 {
 	int status;
-	pid_t child = fork();
+	pid_t child = fork_process(OUTLIVES_PARENT);
 
 	if (child == 0)
 	{

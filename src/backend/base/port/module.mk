@@ -7,6 +7,7 @@ SERVER_OBJS += src/backend/base/port/filelock.o
 SERVER_OBJS += src/backend/base/port/fs_os.o
 SERVER_OBJS += $(RESOLVE_OBJS)
 SERVER_OBJS += src/backend/base/port/forbidden.o
+SERVER_OBJS += src/backend/base/port/fork.o
 SERVER_OBJS += src/backend/base/port/scratch.o
 SERVER_OBJS += src/backend/base/port/thread.o
 SERVER_OBJS += src/backend/base/port/mapped.o

@@ -10,12 +10,12 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
+#include "base/port/fork.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -34,12 +34,10 @@ static uint64_t helper_look_ns;
 static ArchiveReply helper_reply; /* the last one */
 
 does_not_return static void
-archive_helper_main(int socket, ArchiveHandler *handler, pid_t parent)
+archive_helper_main(int socket, ArchiveHandler *handler)
 {
 	ArchiveRequest *request = LARGE_STATIC(ArchiveRequest);
 
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(1);
 	waiting_channel_close(false, false);
 	log_set_process("restore");
 	process_title("restore");
@@ -57,7 +55,6 @@ archive_helper_main(int socket, ArchiveHandler *handler, pid_t parent)
 void
 archive_helper_start(ArchiveHandler *handler)
 {
-	pid_t parent = getpid();
 	pid_t pid;
 	int ends[2];
 
@@ -67,12 +64,12 @@ archive_helper_start(ArchiveHandler *handler)
 		return;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
 		log_stop("could not create a socket pair", LOG_ERRNO(errno));
-	pid = fork();
+	pid = fork_process(DIES_WITH_PARENT);
 	if (pid < 0)
 		log_stop("could not fork", LOG_TEXT("kind", "restore"), LOG_ERRNO(errno));
 	close(ends[pid == 0 ? 0 : 1]);
 	if (pid == 0)
-		archive_helper_main(ends[1], handler, parent);
+		archive_helper_main(ends[1], handler);
 	helper_socket = ends[0];
 	helper_reply.state = ARCHIVE_UNREAD;
 }

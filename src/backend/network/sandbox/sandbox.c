@@ -23,6 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/port/fork.h"
 #include "network/sandbox/sandbox.h"
 
 #ifndef SYS_mseal
@@ -148,7 +149,7 @@ sandbox_compile(Sandbox *sandbox)
 		return true;
 	if ((file = memfd_create("rusd-filter", MFD_CLOEXEC)) < 0)
 		return false;
-	if ((child = fork()) == 0)
+	if ((child = fork_process(OUTLIVES_PARENT)) == 0)
 		_exit(-write_filter(sandbox, file));
 	if (child > 0 && waitpid(child, &status, 0) == child)
 	{
@@ -280,7 +281,7 @@ static bool
 probe_mechanism(bool *mechanism)
 {
 	int status;
-	pid_t child = fork();
+	pid_t child = fork_process(OUTLIVES_PARENT);
 
 	if (child == 0)
 	{

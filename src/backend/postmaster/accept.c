@@ -351,7 +351,7 @@ dispatch_peer(const Connection *connection)
 		return;
 	}
 	logging_connection(slot, connection->peer);
-	if (child_start(node.shm, PROC_PEER, slot, connection) != 0)
+	if (child_start(PROC_PEER, slot, connection) != 0)
 		close(connection->socket);
 	else
 	{

@@ -81,7 +81,7 @@ static pid_t killed;
 /* Counts how many times in a row a process of the same kind has died at the same applied index. */
 static struct
 {
-	int kind;
+	ProcKind kind;
 	uint64_t index;
 	int count;
 	uint64_t ns; /* when the last one died */
@@ -159,7 +159,7 @@ essential_ended(const Child *child, int wait_status)
 
 	if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == EXIT_STOP)
 	{
-		log_error("stopping the node", LOG_TEXT("because-of", child_kind_name(child->kind)),
+		log_error("stopping the node", LOG_TEXT("because-of", process_kind_title(child->kind)),
 				  LOG_INTEGER("pid", child->pid));
 		node.exit_status = 1;
 		node_begin_kill(NODE_FAILED);
@@ -175,13 +175,13 @@ essential_ended(const Child *child, int wait_status)
 	}
 	if (WIFSIGNALED(wait_status))
 		log_error("server process was terminated by a signal",
-				  LOG_TEXT("kind", child_kind_name(child->kind)), LOG_INTEGER("pid", child->pid),
+				  LOG_TEXT("kind", process_kind_title(child->kind)), LOG_INTEGER("pid", child->pid),
 				  LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 	else if (WEXITSTATUS(wait_status) == EXIT_REPAIR)
 		log_warn("restarting the node for a repair",
-				 LOG_TEXT("because-of", child_kind_name(child->kind)));
+				 LOG_TEXT("because-of", process_kind_title(child->kind)));
 	else
-		log_error("server process exited", LOG_TEXT("kind", child_kind_name(child->kind)),
+		log_error("server process exited", LOG_TEXT("kind", process_kind_title(child->kind)),
 				  LOG_INTEGER("pid", child->pid),
 				  LOG_INTEGER("exit-status", WEXITSTATUS(wait_status)));
 	if (WIFSIGNALED(wait_status) && WTERMSIG(wait_status) == SIGKILL)
@@ -197,7 +197,7 @@ essential_ended(const Child *child, int wait_status)
 	{
 		log_error("stopping the node: the same process type crashed repeatedly at the same Raft "
 				  "log entry",
-				  LOG_TEXT("kind", child_kind_name(child->kind)),
+				  LOG_TEXT("kind", process_kind_title(child->kind)),
 				  LOG_UNSIGNED("applied-index", index), LOG_INTEGER("times", crash.count));
 		node.exit_status = EXIT_CRASH_LOOP;
 		node_begin_kill(NODE_FAILED);
@@ -229,6 +229,30 @@ helper_has_failed(int wait_status)
 }
 
 static void
+log_ending(const Child *child, int wait_status)
+{
+	static const char *const signalled[PROC_KIND_COUNT] = {
+		[PROC_BACKEND] = "backend was terminated by a signal",
+		[PROC_PEER] = "peer process was terminated by a signal",
+		[PROC_TRANSFER] = "peer process was terminated by a signal",
+		[PROC_COMPARE] = "compare process was terminated by a signal",
+		[PROC_ARCHIVER] = "archiver was terminated by a signal",
+		[PROC_COLLECTOR] = "collector was terminated by a signal",
+		[PROC_RECONCILER] = "reconciler was terminated by a signal",
+		[PROC_RELAY] = "the metrics relay was terminated by a signal: its connections are lost",
+		[PROC_TRACER] = "tracer was terminated by a signal"};
+
+	if (child->kind == PROC_LOGGER)
+		log_warn("logger exited: log lines are queued until it restarts",
+				 LOG_INTEGER("pid", child->pid));
+	else if (WIFSIGNALED(wait_status) && signalled[child->kind] != NULL)
+		log_warn(signalled[child->kind], LOG_INTEGER("pid", child->pid),
+				 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
+	else if (child->kind == PROC_RELAY)
+		log_warn("the metrics relay has exited: its connections are lost");
+}
+
+static void
 child_ended(Child *child, int wait_status)
 {
 	Child ended = *child;
@@ -236,18 +260,12 @@ child_ended(Child *child, int wait_status)
 	child->pid = 0;
 	if (ended.pid == killed)
 		killed = 0;
-	if (ended.kind >= PROC_ESSENTIAL_COUNT && ended.kind < PROC_KIND_COUNT)
+	if (child_death(ended.kind) != DEATH_FATAL)
 	{
-		if (WIFSIGNALED(wait_status))
-			log_warn(ended.kind == PROC_BACKEND      ? "backend was terminated by a signal"
-					 : ended.kind == PROC_COMPARE    ? "compare process was terminated by a signal"
-					 : ended.kind == PROC_ARCHIVER   ? "archiver was terminated by a signal"
-					 : ended.kind == PROC_RECONCILER ? "reconciler was terminated by a signal"
-					 : ended.kind == PROC_COLLECTOR  ? "collector was terminated by a signal"
-													 : "peer process was terminated by a signal",
-					 LOG_INTEGER("pid", ended.pid),
-					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
-		if (ended.kind != PROC_BACKEND && helper_has_failed(wait_status))
+		log_ending(&ended, wait_status);
+		/* A logger has no reason to exit while the postmaster runs. */
+		if (child_death(ended.kind) == DEATH_COUNTED &&
+			(ended.kind == PROC_LOGGER || helper_has_failed(wait_status)))
 			node_note_helper_failure(ended.kind);
 		if (ended.kind == PROC_PEER)
 		{
@@ -277,11 +295,11 @@ child_ended(Child *child, int wait_status)
 			node.stop_delayed_ns = 0;
 		if (ended.kind == PROC_BACKEND)
 			pool_backend_ended(&ended);
-		else
+		else if (ended.kind < PROC_FIRST_DETACHED)
 			node_free_slot(ended.slot);
 		return;
 	}
-	if (ended.kind == CHILD_STARTUP && WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 0)
+	if (ended.kind == PROC_STARTUP && WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 0)
 		return; /* advance() sees that the startup process has ended */
 	/* A process that we have told to end may end in any way. */
 	if (node.state == NODE_CRASHED || node.state == NODE_FAILED)
@@ -302,24 +320,12 @@ endings_reap(void)
 	{
 		Child *child = child_find(pid);
 
-		if (WIFSTOPPED(wait_status))
-		{
-			if (child != NULL && child->kind == PROC_BACKEND)
-				pool_backend_stopped(child);
+		/* As process 1 of a container, the postmaster also reaps the orphans of other programs. */
+		if (child == NULL)
 			continue;
-		}
-		/*
-		 * A process that is not in the table of children may be a logger.  It may also be an orphan
-		 * of another program, because the postmaster may be process 1 of a container.
-		 */
-		if (child != NULL)
+		if (!WIFSTOPPED(wait_status))
 			child_ended(child, wait_status);
-		else
-		{
-			logging_ended(pid);
-			responder_ended(pid);
-			relay_ended(pid, wait_status);
-			tracer_ended(pid, wait_status);
-		}
+		else if (child->kind == PROC_BACKEND)
+			pool_backend_stopped(child);
 	}
 }

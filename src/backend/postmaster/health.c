@@ -22,18 +22,18 @@
 #define HELPER_GAP_MAX_NS (600 * NS_PER_S)
 
 void
-node_note_helper_failure(int kind)
+node_note_helper_failure(ProcKind kind)
 {
 	static struct
 	{
 		uint32_t count;
 		uint64_t last_ns;
-	} failures[CONDITION_LOGGER + 1];
+	} failures[PROC_KIND_COUNT];
 	static uint64_t until_ns;
 	uint64_t now_ns = clock_os.monotonic_ns(&clock_os), gap_ns;
 	char text[CONDITION_TEXT_BYTES];
 
-	Check(kind >= PROC_ESSENTIAL_COUNT && kind <= CONDITION_LOGGER);
+	Check(child_death(kind) == DEATH_COUNTED);
 	gap_ns = now_ns - failures[kind].last_ns;
 	if (node.state != NODE_RUN || gap_ns < HELPER_GAP_MIN_NS)
 		return;

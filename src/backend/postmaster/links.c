@@ -248,7 +248,7 @@ start_link(Shm *shm, uint64_t member_id, LinkKind kind)
 		return false;
 	}
 	links.has_told = false;
-	if (child_start(shm, kind == LINK_FETCH ? PROC_TRANSFER : PROC_PEER, slot, NULL))
+	if (child_start(kind == LINK_FETCH ? PROC_TRANSFER : PROC_PEER, slot, NULL))
 		return true;
 	pool_fork_failed(false);
 	slot_mark_dead(shm, slot);

@@ -3,6 +3,7 @@ SERVER_OBJS += src/backend/postmaster/admission.o
 SERVER_OBJS += src/backend/postmaster/child.o
 SERVER_OBJS += src/backend/postmaster/endings.o
 SERVER_OBJS += src/backend/postmaster/health.o
+SERVER_OBJS += src/backend/postmaster/launch.o
 SERVER_OBJS += src/backend/postmaster/links.o
 SERVER_OBJS += src/backend/postmaster/listen.o
 SERVER_OBJS += src/backend/postmaster/logging.o

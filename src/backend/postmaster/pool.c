@@ -184,7 +184,7 @@ start_backend(int client)
 	channel.socket = ends[1];
 	children_hide(ends[0]);
 	children_hide(client);
-	set_pid(backend, child_start(node.shm, PROC_BACKEND, first_slot(backend), &channel));
+	set_pid(backend, child_start(PROC_BACKEND, first_slot(backend), &channel));
 	children_unhide(client);
 	children_hide(ends[1]);
 	if (backend->pid != 0)
@@ -343,7 +343,7 @@ assign_dedicated(const Connection *connection, uint32_t *slot)
 	if (!slot_allocate(node.shm, slot))
 		return false;
 	logging_connection(*slot, connection->peer);
-	if (child_start(node.shm, PROC_BACKEND, *slot, connection) == 0)
+	if (child_start(PROC_BACKEND, *slot, connection) == 0)
 	{
 		pool_fork_failed(true);
 		node_free_slot(*slot);

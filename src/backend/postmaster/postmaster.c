@@ -444,7 +444,7 @@ run_node(void)
 	if (!confine_prepare() || !make_first_memory())
 		return 1;
 	tracing_begin();
-	if (!child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
+	if (!child_start(PROC_STARTUP, UINT32_MAX, NULL))
 		return 1;
 	/*
 	 * From now on clients can cause log lines.  So if a line cannot be written at once, the
@@ -457,8 +457,8 @@ run_node(void)
 	while (postmaster_advance())
 		wait_for_events(&while_waiting);
 	memory_limit_end();
-	relays_kill();
-	tracer_kill();
+	children_kill_detached(PROC_RELAY);
+	children_kill_detached(PROC_TRACER);
 	log_tell_left_out();
 	return node.exit_status;
 }
@@ -500,7 +500,7 @@ start_essential(void)
 	for (uint32_t slot = 0; slot < PROC_ESSENTIAL_COUNT; slot++)
 	{
 		slot_occupy(node.shm, slot);
-		if (!child_start(node.shm, (int) slot, slot, NULL))
+		if (!child_start((ProcKind) slot, slot, NULL))
 			return false;
 	}
 	return true;
@@ -601,7 +601,7 @@ keep_helpers(void)
 		if (now - helpers[i].begun_ns < NS_PER_S || !helpers[i].allocate(node.shm, &slot))
 			continue;
 		helpers[i].begun_ns = now;
-		if (child_start(node.shm, helpers[i].kind, slot, NULL))
+		if (child_start(helpers[i].kind, slot, NULL))
 			continue;
 		pool_fork_failed(false);
 		node_free_slot(slot);
@@ -707,7 +707,7 @@ wait_for_events(const sigset_t *while_waiting)
 static bool
 advance_startup(void)
 {
-	if (children_count(CHILD_STARTUP) > 0)
+	if (children_count(PROC_STARTUP) > 0)
 	{
 		if (node_stop_is_wanted())
 			node_begin_kill(NODE_FAILED);
@@ -785,7 +785,7 @@ postmaster_is_needed(int kind)
 static uint32_t
 tell_all_to_leave(void)
 {
-	for (int kind = 0; kind <= CHILD_STARTUP; kind++)
+	for (int kind = 0; kind <= PROC_STARTUP; kind++)
 		if (!postmaster_is_needed(kind))
 			(void) children_signal(kind, SIGTERM);
 	return children_count(-1);
@@ -904,7 +904,7 @@ postmaster_advance(void)
 				return false;
 			log_info("all server processes exited: reinitializing shared memory");
 			announced = node.removed = false;
-			if (!node_replace_memory() || !child_start(node.shm, CHILD_STARTUP, UINT32_MAX, NULL))
+			if (!node_replace_memory() || !child_start(PROC_STARTUP, UINT32_MAX, NULL))
 			{
 				node.exit_status = 1;
 				return false;

@@ -20,6 +20,7 @@
 #include "bootstrap/startup/sizing.h"
 #include "bootstrap/startup/startup.h"
 #include "monitoring/audit/audit.h"
+#include "monitoring/logger/logger.h"
 #include "postmaster/postmaster.h"
 #include "replication/peer/request.h"
 
@@ -159,10 +160,6 @@ extern bool relays_supervise(void);
 extern bool relay_is_available(Transport transport);
 /* Gives the client's socket to a relay, and replaces it with one that leads to that relay. */
 must_check extern bool relay_attach(Connection *connection);
-/* Call it for an ended process that is not in the table of children. */
-extern void relay_ended(pid_t pid, int wait_status);
-/* Returns when all relays have exited. */
-extern void relays_kill(void);
 
 /* ---- tracing.c ---- */
 /* Creates the trace ring if the flags ask for it. */
@@ -170,19 +167,12 @@ extern void tracing_begin(void);
 /* Keeps the tracer running, and publishes its counters. */
 extern void tracing_supervise(void);
 extern bool tracer_is_missing(void);
-/* Call it for an ended process that is not in the table of children. */
-extern void tracer_ended(pid_t pid, int wait_status);
-extern void tracer_kill(void);
 
 /* ---- responder.c ---- */
 /* Returns true if responder_start() may be called for a connection to this listener. */
 extern bool responder_is_available(Listener listener, uint64_t now_ns);
 /* Serves a connection while the member waits (bootstrap/startup/waiting.h).  Closes the socket. */
 extern void responder_start(const Connection *connection);
-/* Call it for an ended process that is not in the table of children. */
-extern void responder_ended(pid_t pid);
-/* Returns when all responders have exited. */
-extern void responders_kill(void);
 
 /* ---- takeover.c ---- */
 /*
@@ -209,16 +199,20 @@ extern void links_begin(void);
 extern void links_ended(const Shm *shm, uint32_t slot, bool has_succeeded);
 
 /* ---- child.c ---- */
-typedef enum ChildKind
+typedef enum Death
 {
-	CHILD_STARTUP = PROC_KIND_COUNT /* smaller numbers are values of ProcKind */
-} ChildKind;
+	DEATH_FATAL,
+	DEATH_COUNTED,
+	DEATH_MINOR
+} Death;
+
+#define DETACHED_MAX 48 /* of one kind */
 
 typedef struct Child
 {
-	pid_t pid;       /* 0: unused */
-	int kind;        /* ProcKind or CHILD_STARTUP */
-	uint32_t slot;   /* UINT32_MAX: none */
+	pid_t pid; /* 0: unused */
+	ProcKind kind;
+	uint32_t slot;   /* UINT32_MAX: none; for a detached child, its number */
 	uint32_t places; /* how many slots it has, from `slot` on; more than 1: a pooled backend */
 	uint32_t generation;
 	uint64_t origin; /* of its connection */
@@ -232,20 +226,19 @@ extern void children_hide(int descriptor);
 extern void children_unhide(int descriptor);
 /* For a new process: closes those, the listen sockets and the connections that wait. */
 extern void child_close_inherited(void);
-/* Begins a child that needs neither the store nor any secret but TLS keys, and gives these up. */
-extern void child_detach(const char *name, pid_t parent);
 /*
  * Locks the memory of this process, for --memory-mlock.  Children do not inherit the lock.  Each
  * page is locked when it is first touched, because the address space is larger than the memory.
  * Returns false with errno.
  */
 extern bool lock_memory(void);
-/*
- * Starts a child process.  `connection` is the connection that a backend or the process of an
- * accepted link has to serve.  For other processes it is NULL.  Returns 0 if that was not possible,
- * which is logged.
- */
-extern pid_t child_start(Shm *shm, int kind, uint32_t slot, const Connection *connection);
+/* Returns the entry of a detached child, whether it runs or not. */
+extern Child *child_detached(ProcKind kind, uint32_t number);
+/* A detached child restarts at most once a second. */
+extern bool child_may_restart(const Child *child);
+/* Returns when they have exited. */
+extern void children_kill_detached(ProcKind kind);
+extern Death child_death(ProcKind kind);
 /* Returns the child with this pid, or NULL if there is none. */
 extern Child *child_find(pid_t pid);
 /*
@@ -257,11 +250,19 @@ extern Child *child_of_slot(int kind, uint32_t slot, uint32_t generation);
 extern Child *child_of_link(const Shm *shm, uint64_t member_id, LinkKind kind);
 /*
  * Sends a signal to all children of this kind, or to all children if `kind` is -1.  Returns how
- * many there are.  Signal 0 only counts them.
+ * many there are.  Signal 0 only counts them.  Detached children are left out.
  */
 extern uint32_t children_signal(int kind, int signal);
 extern uint32_t children_count(int kind);
-extern const char *child_kind_name(int kind);
+
+/* ---- launch.c ---- */
+/*
+ * Forks, and applies the kind's row in the child.  `connection` is what the child serves, or NULL.
+ * Returns what fork() does, and logs a failure.
+ */
+extern pid_t child_fork(ProcKind kind, uint32_t slot, const Connection *connection);
+/* Also runs the main function, of a kind that is not detached.  Returns 0 on failure. */
+extern pid_t child_start(ProcKind kind, uint32_t slot, const Connection *connection);
 
 /* ---- pool.c ---- */
 /* Gives a client connection to a backend, or refuses it.  Closes the socket. */
@@ -316,6 +317,16 @@ typedef struct Node
 
 extern Node node;
 
+enum
+{
+	SERVER_LOGGER,
+	AUDIT_LOGGER,
+	LOGGER_COUNT
+};
+
+/* logging.c sets them up.  Every other child must let go of them. */
+extern Logger loggers[LOGGER_COUNT];
+
 /* ---- child.c: the state of the node ---- */
 /*
  * Enters a state.  `limit_ns` is the most time that the state may take, or 0 if there is no limit.
@@ -345,8 +356,8 @@ extern bool members_file_load(void);
 extern void members_file_look(void);
 
 /* ---- health.c ---- */
-/* A helper has died or could not be forked.  `kind` is a ProcKind or CONDITION_LOGGER. */
-extern void node_note_helper_failure(int kind);
+/* A helper has died or could not be forked. */
+extern void node_note_helper_failure(ProcKind kind);
 /* Shows raft that the postmaster is not stalled.  Call it after every wait, and in long loops. */
 extern void node_note_progress(void);
 
@@ -383,18 +394,6 @@ extern void logging_connection(uint32_t slot, const char *remote);
  * because each process that is forked later would inherit it.
  */
 extern void logging_make_badge(uint32_t slot, const char *remote, AuditBadge *badge);
-/*
- * Call it if a backend has ended before it could report that this many lines of the audit log are
- * lost.
- */
-extern void logging_lost(uint64_t lines);
-/*
- * Call it in each child.  Closes what only the loggers and the postmaster need.  If has_connection
- * is false, also clears what the child has inherited from the last logging_connection().
- */
-extern void logging_leave(bool has_connection);
-/* Call it for an ended process that is not in the table of children.  It may be a logger. */
-extern void logging_ended(pid_t pid);
 extern bool logging_is_missing(void);
 /* Restarts a missing logger, and tells the backends whether the audit log can be written. */
 extern void logging_look(void);

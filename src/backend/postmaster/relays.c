@@ -14,31 +14,26 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/ipc/requests.h"
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
-#include "bootstrap/startup/waiting.h"
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 
 #define RELAY_SOCKET_BYTES (16 * 1024)
-#define RELAY_RESTART_NS NS_PER_S
 /* A relay never blocks.  One that leaves its channel unread would make liveness probes fail. */
 #define RELAY_STALL_NS (5 * NS_PER_S)
 
 typedef struct RelayProcess
 {
-	pid_t pid; /* 0: none */
 	bool has_channel;
 	int channel;
 	int its_end;
 	bool has_queued;      /* messages may be waiting in the channel */
 	uint32_t tls_version; /* that it has inherited or was sent */
-	uint64_t started_ns;
 } RelayProcess;
 
 static RelayProcess relays[RELAYS_MAX];
@@ -49,32 +44,33 @@ relay_for(Transport transport)
 	return &relays[transport != TRANSPORT_PLAIN];
 }
 
-does_not_return static void
-relay_run(const RelayProcess *process, pid_t parent)
+static Child *
+child_of(const RelayProcess *process)
 {
-	bool has_tls = process == relay_for(TRANSPORT_TLS);
+	return child_detached(PROC_RELAY, (uint32_t) (process - relays));
+}
+
+does_not_return static void
+relay_run(const Connection *channel)
+{
 	struct rlimit files;
 
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
 		(void) setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	children_unhide(process->its_end);
-	child_detach("relay", parent);
-	waiting_channel_close(false, false);
-	tls_contexts_keep(has_tls ? TLS_CLIENTS : TLS_NO_SIDE);
-	my_listener = LISTENER_METRICS;
-	process_title("relay %s", has_tls ? "https" : "http");
+	process_title("relay %s", channel->transport != TRANSPORT_PLAIN ? "https" : "http");
 	process_erase_environment();
 	confine(CONFINE_BACKEND);
-	session_main_relay(process->its_end, process->tls_version);
+	session_main_relay(channel->socket, relay_for(channel->transport)->tls_version);
 }
 
 static void
-relay_start(RelayProcess *process, uint64_t now_ns)
+relay_start(Transport transport, uint64_t now_ns)
 {
-	pid_t parent = getpid(), pid;
+	RelayProcess *process = relay_for(transport);
+	Connection channel = {.listener = LISTENER_METRICS, .transport = transport};
 	int ends[2];
 
-	process->started_ns = now_ns;
+	child_of(process)->started_ns = now_ns;
 	if (!process->has_channel)
 	{
 		if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
@@ -87,15 +83,11 @@ relay_start(RelayProcess *process, uint64_t now_ns)
 		process->has_channel = true;
 	}
 	process->tls_version = tls_contexts_version(TLS_CLIENTS);
-	/* The postmaster's signals stay blocked in the child, which only SIGKILL ends. */
-	pid = fork();
-	if (pid == 0)
-		relay_run(process, parent);
-	process->pid = Max(pid, 0);
-	if (pid > 0)
-		return;
-	log_warn("could not fork", LOG_TEXT("kind", "relay"), LOG_ERRNO(errno));
-	pool_fork_failed(false);
+	channel.socket = process->its_end;
+	if (child_fork(PROC_RELAY, (uint32_t) (process - relays), &channel) == 0)
+		relay_run(&channel);
+	if (child_of(process)->pid == 0)
+		pool_fork_failed(false);
 }
 
 static bool
@@ -129,14 +121,15 @@ relay_update_tls(RelayProcess *process)
 static void
 relay_check_channel(RelayProcess *process, uint64_t now_ns)
 {
+	const Child *child = child_of(process);
 	uint64_t sent_ns;
 
 	process->has_queued =
 		recv(process->its_end, &sent_ns, sizeof(sent_ns), MSG_PEEK | MSG_DONTWAIT) > 0;
-	if (!process->has_queued || now_ns < Max(sent_ns, process->started_ns) + RELAY_STALL_NS)
+	if (!process->has_queued || now_ns < Max(sent_ns, child->started_ns) + RELAY_STALL_NS)
 		return;
-	log_warn("the metrics relay is stalled: restarting it", LOG_INTEGER("pid", process->pid));
-	(void) kill(process->pid, SIGKILL);
+	log_warn("the metrics relay is stalled: restarting it", LOG_INTEGER("pid", child->pid));
+	(void) kill(child->pid, SIGKILL);
 }
 
 bool
@@ -147,19 +140,20 @@ relays_supervise(void)
 	for (int i = 0; i < listen_count; i++)
 	{
 		RelayProcess *process = relay_for(listen_sockets[i].transport);
+		const Child *child = child_of(process);
 		uint64_t now_ns;
 
 		if (listen_sockets[i].listener != LISTENER_METRICS)
 			continue;
 		now_ns = clock_os.monotonic_ns(&clock_os);
-		if (process->pid == 0 && now_ns - process->started_ns >= RELAY_RESTART_NS)
-			relay_start(process, now_ns);
-		if (process->pid != 0)
+		if (child_may_restart(child))
+			relay_start(listen_sockets[i].transport, now_ns);
+		if (child->pid != 0)
 			(void) relay_update_tls(process);
-		if (process->pid != 0 && process->has_queued)
+		if (child->pid != 0 && process->has_queued)
 			relay_check_channel(process, now_ns);
-		atomic_store(&node.shm->requests->relay_pids[process - relays], process->pid);
-		is_settled &= process->pid != 0 && !process->has_queued;
+		atomic_store(&node.shm->requests->relay_pids[process - relays], child->pid);
+		is_settled &= child->pid != 0 && !process->has_queued;
 	}
 	return is_settled;
 }
@@ -169,7 +163,7 @@ relay_is_available(Transport transport)
 {
 	const RelayProcess *process = relay_for(transport);
 
-	return process->pid != 0 &&
+	return child_of(process)->pid != 0 &&
 		   poll(&(struct pollfd){.fd = process->channel, .events = POLLOUT}, 1, 0) == 1;
 }
 
@@ -192,28 +186,4 @@ relay_attach(Connection *connection)
 	if (is_sent)
 		connection->socket = ends[1];
 	return is_sent;
-}
-
-void
-relay_ended(pid_t pid, int wait_status)
-{
-	for (RelayProcess *process = relays; process < relays + RELAYS_MAX; process++)
-	{
-		if (process->pid != pid)
-			continue;
-		process->pid = 0;
-		if (WIFSIGNALED(wait_status))
-			log_warn("the metrics relay was terminated by a signal: its connections are lost",
-					 LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
-		else
-			log_warn("the metrics relay has exited: its connections are lost");
-	}
-}
-
-void
-relays_kill(void)
-{
-	for (RelayProcess *process = relays; process < relays + RELAYS_MAX; process++)
-		if (process->pid != 0 && kill(process->pid, SIGKILL) == 0)
-			(void) waitpid(process->pid, NULL, 0);
 }

@@ -11,10 +11,8 @@
 #include "rusd.h"
 
 #include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "backup/takeover/takeover.h"
 #include "base/ipc/condition.h"
 #include "base/port/largestatic.h"
 #include "base/utils/log.h"
@@ -47,13 +45,7 @@ typedef struct Responder
 	char body[BODY_BYTES];
 } Responder;
 
-typedef struct ResponderProcess
-{
-	pid_t pid; /* 0: none */
-	uint64_t started_ns;
-} ResponderProcess;
-
-static ResponderProcess responders[LISTENER_KINDS][RESPONDERS_MAX];
+StaticAssert(LISTENER_KINDS *RESPONDERS_MAX <= DETACHED_MAX, "too many responders");
 
 /* ---- pages ---- */
 
@@ -319,7 +311,7 @@ responder_serve(Responder *responder, uint8_t buffer[REQUEST_BYTES_MAX], size_t 
 /* ---- processes ---- */
 
 does_not_return static void
-responder_main(const Connection *connection, const WaitingState *state, pid_t parent)
+responder_main(const Connection *connection, const WaitingState *state)
 {
 	Responder *responder = LARGE_STATIC(Responder);
 	bool is_peer = connection->listener == LISTENER_PEER;
@@ -327,15 +319,9 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	uint8_t buffer[REQUEST_BYTES_MAX];
 	size_t length;
 
-	child_detach("responder", parent);
 	process_title("responder %s", connection->peer);
 	if (connection->listener == LISTENER_METRICS)
 		process_erase_environment();
-	takeover_unlock();
-	waiting_channel_close(false, true);
-	tls_contexts_keep(connection->transport == TRANSPORT_PLAIN ? TLS_NO_SIDE
-					  : is_peer                                ? TLS_PEERS
-															   : TLS_CLIENTS);
 	confine(resolves ? CONFINE_PEER_HANDSHAKE : CONFINE_BACKEND);
 	responder->budget = (MemoryBudget){.take = responder_take, .give = responder_give};
 	responder->connection = connection;
@@ -357,18 +343,19 @@ responder_main(const Connection *connection, const WaitingState *state, pid_t pa
 	_exit(0);
 }
 
-/* Returns an unused entry, or else that of the oldest process. */
-static ResponderProcess *
+/* Returns the number of an unused entry, or else that of the oldest process. */
+static uint32_t
 responder_choose(Listener listener)
 {
-	ResponderProcess *oldest = &responders[listener][0];
+	const Child *children = child_detached(PROC_RESPONDER, 0);
+	uint32_t first = listener * RESPONDERS_MAX, oldest = first;
 
-	for (int i = 0; i < RESPONDERS_MAX; i++)
+	for (uint32_t i = first; i < first + RESPONDERS_MAX; i++)
 	{
-		if (responders[listener][i].pid == 0)
-			return &responders[listener][i];
-		if (responders[listener][i].started_ns < oldest->started_ns)
-			oldest = &responders[listener][i];
+		if (children[i].pid == 0)
+			return i;
+		if (children[i].started_ns < children[oldest].started_ns)
+			oldest = i;
 	}
 	return oldest;
 }
@@ -376,9 +363,9 @@ responder_choose(Listener listener)
 bool
 responder_is_available(Listener listener, uint64_t now_ns)
 {
-	const ResponderProcess *process = responder_choose(listener);
+	const Child *child = child_detached(PROC_RESPONDER, responder_choose(listener));
 
-	return process->pid == 0 || now_ns >= process->started_ns + DISPLACE_NS;
+	return child->pid == 0 || now_ns >= child->started_ns + DISPLACE_NS;
 }
 
 void
@@ -386,45 +373,15 @@ responder_start(const Connection *connection)
 {
 	/* After accept(), so that the response is no older than the request. */
 	const WaitingState *state = waiting_receive();
-	ResponderProcess *process = responder_choose(connection->listener);
-	pid_t parent = getpid();
+	uint32_t number = responder_choose(connection->listener);
+	pid_t displaced = child_detached(PROC_RESPONDER, number)->pid;
 
 	if (state != NULL)
 	{
-		pid_t pid;
-
-		if (process->pid != 0)
-			(void) kill(process->pid, SIGKILL);
-		/* The postmaster's signals stay blocked in the child, which ends by its deadline. */
-		pid = fork();
-		if (pid == 0)
-			responder_main(connection, state, parent);
-		if (pid < 0)
-			log_warn("could not fork", LOG_TEXT("kind", "responder"), LOG_ERRNO(errno));
-		*process = (ResponderProcess){Max(pid, 0), clock_os.monotonic_ns(&clock_os)};
+		if (displaced != 0)
+			(void) kill(displaced, SIGKILL);
+		if (child_fork(PROC_RESPONDER, number, connection) == 0)
+			responder_main(connection, state);
 	}
 	close(connection->socket);
-}
-
-void
-responder_ended(pid_t pid)
-{
-	for (int listener = 0; listener < LISTENER_KINDS; listener++)
-		for (int i = 0; i < RESPONDERS_MAX; i++)
-			if (responders[listener][i].pid == pid)
-				responders[listener][i].pid = 0;
-}
-
-void
-responders_kill(void)
-{
-	for (int listener = 0; listener < LISTENER_KINDS; listener++)
-		for (int i = 0; i < RESPONDERS_MAX; i++)
-		{
-			pid_t pid = responders[listener][i].pid;
-
-			if (pid != 0 && kill(pid, SIGKILL) == 0)
-				(void) waitpid(pid, NULL, 0);
-			responders[listener][i].pid = 0;
-		}
 }

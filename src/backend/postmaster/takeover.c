@@ -11,12 +11,11 @@
 #include "rusd.h"
 
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "api/auth/token.h"
 #include "backup/takeover/takeover.h"
+#include "base/port/fork.h"
 #include "base/utils/log.h"
 #include "bootstrap/startup/waiting.h"
 #include "network/net/net.h"
@@ -26,29 +25,6 @@
 
 #define LISTENER_POLL_MS 20
 
-/* Returns the child's pid, or -1.  The child exits with the result of `run`. */
-static pid_t
-fork_step(const char *name, bool (*run)(pid_t parent))
-{
-	pid_t parent = getpid();
-	pid_t pid = fork();
-
-	if (pid < 0)
-		log_error("could not fork", LOG_TEXT("kind", name), LOG_ERRNO(errno));
-	if (pid != 0)
-		return pid;
-	log_set_process(name);
-	process_title("%s", name);
-	_exit(run(parent) ? 0 : 1);
-}
-
-/* [pm-6] */
-static bool
-ends_with(pid_t parent)
-{
-	return prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == parent;
-}
-
 static bool
 has_succeeded(int wait_status)
 {
@@ -57,18 +33,6 @@ has_succeeded(int wait_status)
 				  "the kernel killed it, raise the memory limit",
 				  LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
 	return wait_status == 0;
-}
-
-static bool
-run_takeover(pid_t parent)
-{
-	process_drop_privileges(true);
-	logging_leave(false);
-	child_close_inherited();
-	waiting_channel_close(true, false);
-	tls_contexts_keep(TLS_TO_PEERS);
-	tokens_forget_key();
-	return ends_with(parent) && takeover_run();
 }
 
 static void
@@ -91,26 +55,30 @@ accept_for_responders(void)
 }
 
 static bool
-run_listener(pid_t parent)
+run_listener(void)
 {
 	int wait_status = 0;
 	pid_t takeover, ended;
 	uint64_t look_ns = 0;
 	bool is_outdated = false;
 
-	if (!ends_with(parent) || !tls_contexts_open() || !listen_open() || !confine_prepare() ||
-		!waiting_channel_open())
+	log_set_process("listener");
+	process_title("listener");
+	if (!tls_contexts_open() || !listen_open() || !confine_prepare())
 		return false;
 	net_prepare();
-	takeover = fork_step("takeover", run_takeover);
+	if ((takeover = child_fork(PROC_TAKEOVER, 0, NULL)) == 0)
+		_exit(takeover_run() ? 0 : 1);
 	if (takeover < 0)
 		return false;
 	log_set_limited();
 	while ((ended = waitpid(-1, &wait_status, WNOHANG)) != takeover)
 	{
-		if (ended > 0)
-			responder_ended(ended);
-		else
+		Child *responder = ended > 0 ? child_find(ended) : NULL;
+
+		if (responder != NULL)
+			responder->pid = 0;
+		if (ended <= 0)
 			accept_for_responders();
 		if (clock_os.monotonic_ns(&clock_os) < look_ns)
 			continue;
@@ -121,7 +89,7 @@ run_listener(pid_t parent)
 			(void) kill(takeover, SIGKILL);
 	}
 	/* A responder that was just forked still has the ports, which the postmaster is about to open. */
-	responders_kill();
+	children_kill_detached(PROC_RESPONDER);
 	/* So may one that was displaced. */
 	while (wait(NULL) > 0)
 		continue;
@@ -145,7 +113,10 @@ attempt_takeover(void)
 	(void) signal(SIGPIPE, SIG_IGN);
 	(void) signal(SIGUSR1, SIG_IGN);
 	(void) signal(SIGCHLD, SIG_DFL);
-	listener = fork_step("listener", run_listener);
+	if ((listener = fork_process(DIES_WITH_PARENT)) == 0)
+		_exit(run_listener() ? 0 : 1);
+	if (listener < 0)
+		log_error("could not fork", LOG_TEXT("kind", "listener"), LOG_ERRNO(errno));
 	while (listener > 0 && waitpid(listener, &wait_status, 0) < 0)
 		Check(errno == EINTR);
 	(void) sigaction(SIGHUP, &hangup, NULL);

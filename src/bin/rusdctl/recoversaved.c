@@ -8,7 +8,6 @@
  *
  * src/bin/rusdctl/recoversaved.c
  */
-#include "base/port/fork.h"
 #include "rusd_fe.h"
 
 #include <dirent.h>
@@ -21,6 +20,7 @@
 #include "advise.h"
 #include "base/port/clock.h"
 #include "base/port/filelock.h"
+#include "base/port/fork.h"
 #include "base/port/scratch.h"
 #include "base/utils/glob.h"
 #include "base/utils/instant.h"

@@ -21,6 +21,7 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
 #include "base/ipc/slot.h"
+#include "base/port/fork.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/ipc_fixture.h"
@@ -345,7 +346,6 @@ static void
 term_ends_a_wait_and_sets_the_flag(void **state)
 {
 	Shm *shm = fixture_shm(1, true);
-	pid_t parent = getpid();
 	pid_t child;
 	int status;
 
@@ -354,7 +354,7 @@ term_ends_a_wait_and_sets_the_flag(void **state)
 	if (child == 0)
 	{
 		my_shm = shm;
-		process_begin(PROC_APPLIER, PROC_APPLIER, 1, parent);
+		process_begin(PROC_APPLIER, PROC_APPLIER, 1);
 		while (!stop_requested)
 		{
 			latch_reset(my_latch);
@@ -384,12 +384,10 @@ a_process_dies_with_its_parent(void **state)
 	child = fork();
 	if (child == 0)
 	{
-		pid_t parent = getpid();
-
 		my_shm = shm;
-		if (fork() == 0)
+		if (fork_process(DIES_WITH_PARENT) == 0)
 		{
-			process_begin(PROC_BACKEND, PROC_ESSENTIAL_COUNT, 1, parent);
+			process_begin(PROC_BACKEND, PROC_ESSENTIAL_COUNT, 1);
 			if (write(pipes[1], "x", 1) != 1)
 				_exit(1);
 			for (;;)
@@ -419,7 +417,7 @@ a_process_whose_parent_is_gone_does_not_begin(void **state)
 	if (child == 0)
 	{
 		my_shm = shm;
-		process_begin(PROC_BACKEND, PROC_ESSENTIAL_COUNT, 1, getppid() + 1);
+		die_with_parent(getppid() + 1);
 		_exit(0);
 	}
 	assert_int_equal(waitpid(child, &status, 0), child);
@@ -435,10 +433,9 @@ static void
 a_wake_waits_for_the_sleep(void **state)
 {
 	Shm *shm = fixture_shm(1, true);
-	pid_t parent = getpid();
 
 	(void) state;
-	for (ProcKind kind = PROC_ESSENTIAL_COUNT; kind < PROC_KIND_COUNT; kind++)
+	for (ProcKind kind = PROC_ESSENTIAL_COUNT; kind < PROC_STARTUP; kind++)
 	{
 		pid_t child = fork();
 		int status;
@@ -448,7 +445,7 @@ a_wake_waits_for_the_sleep(void **state)
 			sigset_t blocked;
 
 			my_shm = shm;
-			process_begin(kind, PROC_ESSENTIAL_COUNT, 1, parent);
+			process_begin(kind, PROC_ESSENTIAL_COUNT, 1);
 			sigprocmask(SIG_SETMASK, NULL, &blocked);
 			_exit(sigismember(&blocked, SIGURG) ? 0 : 1);
 		}

@@ -291,7 +291,7 @@ signature_holds(const SignMethod *method, EVP_PKEY *key, Bytes message, Bytes si
 
 /*
  * Runs in the postmaster, before the first fork.  Processes that are not backends erase the key
- * (child.c).
+ * (launch.c).
  */
 
 #define TTL_DEFAULT_NS (INT64_C(300) * 1000 * 1000 * 1000)

@@ -26,10 +26,9 @@ static const struct
 };
 
 static const char *const process_names[] = {
-#define RUSD_PROC(symbol, title, essential) [PROC_##symbol] = title,
+#define RUSD_PROC(symbol, title, ...) [PROC_##symbol] = title,
 #include "base/ipc/proctypelist.h"
 #undef RUSD_PROC
-	[CONDITION_LOGGER] = "logger",
 };
 
 static const char *const archive_causes[] = {

@@ -142,7 +142,7 @@ Listener my_listener;
 volatile int stop_requested;
 
 static const char *const kind_titles[] = {
-#define RUSD_PROC(symbol, title, essential) title,
+#define RUSD_PROC(symbol, title, ...) title,
 #include "base/ipc/proctypelist.h"
 #undef RUSD_PROC
 };
@@ -220,7 +220,7 @@ static const struct
 	{SIGBUS, .informed = bus_handler},
 };
 
-static const char *
+const char *
 process_kind_title(ProcKind kind)
 {
 	return (unsigned) kind < PROC_KIND_COUNT ? kind_titles[kind] : "unknown";
@@ -235,14 +235,9 @@ process_act_for(uint32_t slot, uint32_t generation)
 	my_area = my_shm->areas[slot];
 }
 
-/*
- * The slot and the latch must be set before the signal handlers are installed, because the handlers
- * use them.  The parent-death signal must be set before the parent is checked, because the parent
- * may die in between.  A change of user or capabilities clears this signal, so the postmaster makes
- * such changes before this call.
- */
+/* The slot and the latch must be set before the signal handlers, which use them, are installed. */
 void
-process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent)
+process_begin(ProcKind kind, uint32_t slot, uint32_t generation)
 {
 	sigset_t set;
 
@@ -272,8 +267,6 @@ process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent)
 	if (my_kind >= PROC_ESSENTIAL_COUNT)
 		sigaddset(&set, SIGURG);
 	sigprocmask(SIG_SETMASK, &set, NULL);
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != parent)
-		_exit(2);
 	inject_attach(my_shm->inject);
 	/*
 	 * Essential processes need no descriptor of the shared memory.  The other processes need it for
@@ -284,13 +277,11 @@ process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent)
 		close(my_shm->memfd);
 		my_shm->memfd = -1;
 	}
-	log_set_process(process_kind_title(kind));
 	/*
 	 * Only a backend may wait for a full log pipe.  Any other process would keep all clients
 	 * waiting.
 	 */
 	log_set_nonblocking(kind != PROC_BACKEND);
-	process_title("%s", process_kind_title(kind));
 }
 
 void

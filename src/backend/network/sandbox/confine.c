@@ -129,6 +129,14 @@ locate_wal_grants(Sandbox *sandbox)
 			sandbox->grants[i].path = fs_os_linked_path(my_fs);
 }
 
+static uint32_t allowed_sandboxes = UINT32_MAX;
+
+void
+confine_allow(uint32_t sandboxes)
+{
+	allowed_sandboxes = sandboxes;
+}
+
 void
 confine(Confinement confinement)
 {
@@ -136,6 +144,7 @@ confine(Confinement confinement)
 	bool is_sealed = true;
 	int directory;
 
+	Check((allowed_sandboxes & 1U << confinement) != 0);
 	if ((confinement == CONFINE_BACKEND || confinement == CONFINE_TRACER) && my_fs != NULL)
 	{
 		fs_os_close(my_fs);

@@ -35,7 +35,7 @@ typedef enum ConditionDetail
 	DETAIL_MEMBER,
 	DETAIL_PAGE,
 	DETAIL_SEGMENT,
-	DETAIL_PROCESS, /* a ProcKind, or CONDITION_LOGGER */
+	DETAIL_PROCESS, /* a ProcKind */
 	DETAIL_CAUSE    /* an ArchiveCause, whose text replaces the condition's */
 } ConditionDetail;
 
@@ -47,7 +47,6 @@ typedef enum ArchiveCause
 } ArchiveCause;
 
 #define CONDITION_NO_DETAIL UINT64_MAX
-#define CONDITION_LOGGER PROC_KIND_COUNT /* a logger has no ProcKind */
 /* How long condition_report() lasts.  This must exceed the interval at which peers reconnect. */
 #define CONDITION_REPORT_NS (10 * UINT64_C(1000000000))
 #define CONDITION_TEXT_BYTES 192

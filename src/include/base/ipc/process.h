@@ -39,7 +39,7 @@ typedef enum Listener
 extern Listener my_listener;
 
 /*
- * To be called first in a child (postmaster/child.c).  The child dies with its parent.  Signals:
+ * Begins a child that has a slot (postmaster/launch.c).  Signals:
  *
  * SIGTERM                     sets stop_requested and the latch
  * SIGHUP                      is ignored
@@ -47,7 +47,8 @@ extern Listener my_listener;
  * SIGURG                      wakes a process that sleeps in ppoll() (ipc/latch.h)
  * SIGINT, SIGPIPE             are ignored, and so are SIGUSR1 and SIGUSR2
  */
-extern void process_begin(ProcKind kind, uint32_t slot, uint32_t generation, pid_t parent);
+extern void process_begin(ProcKind kind, uint32_t slot, uint32_t generation);
+extern const char *process_kind_title(ProcKind kind);
 /*
  * For a process that has several slots.  From now on my_slot, my_generation, my_latch and my_area
  * are those of this slot.
@@ -56,8 +57,7 @@ extern void process_act_for(uint32_t slot, uint32_t generation);
 /*
  * Gives up the rights of root.  Only the postmaster needs them, to listen on low ports.  If
  * uses_files is true, the child can still open files of any user, because a volume may belong to
- * anybody.  Call it before process_begin(), because a change of credentials clears the parent-death
- * signal.
+ * anybody.  Call it before die_with_parent().
  */
 extern void process_drop_privileges(bool uses_files);
 /* Returns false if this process has capabilities, and a system call filter forbids dropping them. */

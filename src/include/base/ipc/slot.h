@@ -19,7 +19,7 @@
  *
  * 		slot_free_dead(shm);		whenever it has reaped, and before it allocates
  * 		if (slot_allocate(shm, &slot))
- * 			pid = fork();			in the child: process_begin(PROC_BACKEND, slot, ...)
+ * 			pid = fork_process();	in the child: process_begin(PROC_BACKEND, slot, ...)
  * 			pid < 0 ? slot_mark_dead(shm, slot) : slot_set_pid(shm, slot, pid);
  * 		... after waitpid: slot_mark_dead(shm, slot);
  *
@@ -33,13 +33,14 @@
 
 typedef enum ProcKind
 {
-#define RUSD_PROC(symbol, title, essential) PROC_##symbol,
+#define RUSD_PROC(symbol, ...) PROC_##symbol,
 #include "base/ipc/proctypelist.h"
 #undef RUSD_PROC
 	PROC_KIND_COUNT
 } ProcKind;
 
 #define PROC_ESSENTIAL_COUNT PROC_BACKEND
+#define PROC_FIRST_DETACHED PROC_LOGGER
 
 /* State of a slot (SlotHead.state).  Only the postmaster changes it. */
 typedef enum SlotState

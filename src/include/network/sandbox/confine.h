@@ -26,6 +26,8 @@ typedef enum Confinement
 
 /* For the postmaster: compiles all filters.  Logs the reason if it returns false. */
 extern bool confine_prepare(void);
+/* Sets the sandboxes that this process and its children may enter, as a bit for each. */
+extern void confine_allow(uint32_t sandboxes);
 /* Enters a sandbox, or exits.  Call it after shm_restrict().  A later call can only narrow it. */
 extern void confine(Confinement confinement);
 

@@ -28,7 +28,8 @@ import content
 from certs import Authority
 from cluster import ELECTION_MS, Cluster, Member
 from disk_full import tmpfs
-from node import PATIENCE, SLOW_DISK, TOP, Client, Node, alive, change_members, check, children_of, error_of, free_ports, wait_until
+from node import PATIENCE, SLOW_DISK, TOP, Client, Node, alive, change_members, check, children_of, error_of, free_ports, title_of, wait_until
+from proctypes import check_row
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
@@ -241,6 +242,16 @@ def stopped_etcd(has_wal_dir: bool = False) -> Iterator[Node]:
         wait_until(lambda: glob.glob(node.data + "/member/snap/*.snap"), "etcd writes a snapshot file")
         kill(node)
         yield node
+
+
+def test_takeover_process_has_its_row() -> None:
+    with stopped_etcd() as node:
+        as_rusd(node, RUSD_INJECT="takeover-build=wait")
+        node.launch()
+        (pid, listener), = wait_until(lambda: [(pid, child) for child in children_of(node.pid) for pid in children_of(child) if title_of(pid) == "rusd: takeover"],
+                                      "the takeover begins")
+        check_row(pid, listener, is_confined=False)
+        kill(node)
 
 
 def kill_points(steps: Iterable[str], is_killed: Callable[[str], bool]) -> Iterator[str]:

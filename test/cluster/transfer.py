@@ -16,6 +16,7 @@ import pytest
 
 from cluster import Cluster, Member
 from node import Client, Failure, Node, alive, check, children_of, defined, error_of, standing_still, title_of, wait_until
+from proctypes import check_row
 
 # Little of the log is kept, the buffers are smaller than the data, and a transfer is slowed down so that it goes on for some seconds when BROKEN_AT is reached.
 FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
@@ -165,6 +166,7 @@ def test_receiver_is_killed(cluster: Cluster) -> None:
     lagging = Lagging(cluster, 3)
     pids = processes_of(lagging.member, "transfer from")
     check(len(pids) == 1, "processes that receive: %s" % pids)
+    check_row(pids[0], lagging.member.pid)
     os.kill(pids[0], signal.SIGKILL)
     wait_until(lambda: not alive(pids[0]), "it is gone")
     lagging.arrives()

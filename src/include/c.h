@@ -25,6 +25,8 @@
 #include <string.h>
 #include <sys/types.h>
 
+#include "base/port/timeunits.h"
+
 /* ---- 2. attributes ---- */
 #define likely(x) __builtin_expect(!!(x), 1)
 #define unlikely(x) __builtin_expect(!!(x), 0)

@@ -293,8 +293,6 @@ typedef enum NodeState
 	NODE_FAILED /* the node cannot go on: the postmaster kills all processes, then it ends */
 } NodeState;
 
-#define NS_PER_MS UINT64_C(1000000)
-#define NS_PER_S UINT64_C(1000000000)
 #define KILL_AFTER_S 5 /* seconds from SIGQUIT until SIGKILL ends the processes that still live */
 #define HOUSEKEEPING_MS 100
 

@@ -17,7 +17,6 @@
 #include "replication/witness/wire.h"
 #include "serve.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /* Timeout of the TLS handshake. */
 #define HANDSHAKE_TIMEOUT_NS (10 * NS_PER_S)
 /* Memory limit of net/ per connection, ample for a few requests of 512 bytes. */

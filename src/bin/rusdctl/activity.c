@@ -38,8 +38,6 @@ typedef struct Lines
 
 /* ==== rates ==== */
 
-#define NS_PER_SECOND 1e9
-
 /* Connection IDs (rpc/connection.h) are shorter than this. */
 #define ID_BYTES 64
 
@@ -71,7 +69,7 @@ static void
 compute_rates(Lines *lines)
 {
 	int64_t now = client_now();
-	double seconds = (double) (now - sampled_at) / NS_PER_SECOND;
+	double seconds = (double) (now - sampled_at) / NS_PER_S;
 	Sample *next = calloc(lines->count + 1, sizeof(*next));
 
 	if (next == NULL)

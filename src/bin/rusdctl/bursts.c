@@ -13,7 +13,6 @@
 
 /* So many times the median stands out. */
 #define CONTRAST 3
-#define SECOND_MS 1000
 #define REVISION_MS 50
 /* Under load, all revisions of a second have one time, so a burst may begin this much earlier. */
 #define BLUR_MS 2000
@@ -105,9 +104,9 @@ find_large_requests(Deletion *run, size_t count, uint64_t *scratch)
 static uint64_t
 take_second(Deletion *const *rest, size_t count, size_t *next)
 {
-	uint64_t second = rest[*next]->at_ms / SECOND_MS, keys = 0;
+	uint64_t second = rest[*next]->at_ms / MS_PER_S, keys = 0;
 
-	for (; *next < count && rest[*next]->at_ms / SECOND_MS == second; ++*next)
+	for (; *next < count && rest[*next]->at_ms / MS_PER_S == second; ++*next)
 		keys += rest[*next]->deletes.keys;
 	return keys;
 }
@@ -117,12 +116,12 @@ static bool
 gather_peak(Deletion *const *rest, size_t count, size_t begin, size_t end, uint64_t rate)
 {
 	uint64_t first_ms = rest[begin]->at_ms, last_ms = rest[end - 1]->at_ms;
-	uint64_t routine_gap_ms = Max(SECOND_MS / (CONTRAST * rate), 1);
+	uint64_t routine_gap_ms = Max(MS_PER_S / (CONTRAST * rate), 1);
 
 	while (begin > 0 && rest[begin - 1]->first == NULL &&
-		   rest[begin - 1]->at_ms + SECOND_MS >= first_ms)
+		   rest[begin - 1]->at_ms + MS_PER_S >= first_ms)
 		begin--;
-	while (end < count && rest[end]->at_ms <= last_ms + SECOND_MS)
+	while (end < count && rest[end]->at_ms <= last_ms + MS_PER_S)
 		end++;
 	while (begin + 1 < end && rest[begin]->deletes.keys <= rate &&
 		   rest[begin + 1]->at_ms - rest[begin]->at_ms >= routine_gap_ms)

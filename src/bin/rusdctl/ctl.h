@@ -24,9 +24,6 @@
 #define EXIT_BAD_ARGS 128
 #define EXIT_NO_READER 141 /* what a shell shows for a program that SIGPIPE has ended */
 
-#define NS_PER_MS INT64_C(1000000)
-#define NS_PER_S INT64_C(1000000000)
-
 typedef enum OutputFormat
 {
 	OUTPUT_SIMPLE,

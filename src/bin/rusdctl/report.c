@@ -265,14 +265,13 @@ print_event_chart(const Report *report)
  * resources.  It can thus be attached to a bug report, and clients' keys are never interpreted.
  */
 
-#define DAY_NS (24 * 3600 * 1000 * NS_PER_MS)
 #define ROWS_SHOWN 15
 
 static struct
 {
 	int64_t since;
 	bool redact;
-} options = {.since = DAY_NS};
+} options = {.since = NS_PER_DAY};
 
 Flag report_flags[] = {
 	{"redact", FLAG_BOOL, &options.redact, "replace keys, clients and member names with numbers"},
@@ -870,7 +869,7 @@ run_report(int argc, char **argv)
 	if (options.since <= 0)
 		ctl_fail(EXIT_BAD_ARGS, "invalid --since: specify the period to report, such as 24h");
 	/* Members keep statistics for 7 days. */
-	options.since = Min(options.since, 7 * DAY_NS);
+	options.since = Min(options.since, 7 * NS_PER_DAY);
 	if (isatty(STDOUT_FILENO))
 		ctl_fail(EXIT_BAD_ARGS, "the report is an HTML page: %s report > report.html", ctl.name);
 	report = fetch_statistics();

@@ -18,11 +18,10 @@
  * The full table replaces the preview once old versions have been counted too.
  */
 
-#define NS_PER_H (INT64_C(3600000) * NS_PER_MS)
 /* Beyond this age, the SINCE column title shows a date instead of a time. */
 #define TIME_OF_DAY_HOURS_MAX 20
 /* The default for --command-timeout, because counting a large store takes minutes. */
-#define COUNT_TIMEOUT_NS NS_PER_H
+#define COUNT_TIMEOUT_NS NS_PER_HOUR
 /*
  * Compaction or defragmentation is suggested only if it would free more than this percentage of the
  * data file.  Disarming NOSPACE is suggested only if the file can grow by as much, or the next
@@ -40,7 +39,7 @@ static struct
 	const char *separator;
 	bool is_live;
 	bool writers;
-} options = {.depth = 1, .limit = 10, .since = NS_PER_H, .separator = "/"};
+} options = {.depth = 1, .limit = 10, .since = NS_PER_HOUR, .separator = "/"};
 
 Flag usage_flags[] = {
 	{"depth", FLAG_INT, &options.depth, "number of key components after PREFIX to group by", "1"},
@@ -75,7 +74,7 @@ make_request(const char *prefix)
 	request.limit = (uint32_t) options.limit;
 	if (!option_named("--since", strlen("--since"), NULL, usage_flags)->given)
 		/* So a client that was busy last night is found without another flag. */
-		options.since = options.writers ? 24 * NS_PER_H : NS_PER_H;
+		options.since = options.writers ? 24 * NS_PER_HOUR : NS_PER_HOUR;
 	if (options.since > 0)
 	{
 		(void) clock_gettime(CLOCK_REALTIME, &now);
@@ -419,7 +418,6 @@ run_usage(int argc, char **argv)
 
 /* Each member counts only its own clients, so the command sums the responses of all members. */
 
-#define MS_PER_S 1000
 /*
  * Rows to request from each of several members.  Short lists would not do: the busiest name in the
  * cluster need not be the busiest on any member.

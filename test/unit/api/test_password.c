@@ -23,8 +23,6 @@
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/ipc_fixture.h"
 
-#define NS_PER_MS 1000000
-
 typedef struct Backend
 {
 	Shm *shm;

@@ -17,7 +17,6 @@
 #include "../fixtures/cmocka_all.h"
 
 #define PASSWORD "open sesame"
-#define NS_PER_MS UINT64_C(1000000)
 #define NAMES 3000
 
 static const Bytes none;

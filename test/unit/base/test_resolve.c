@@ -24,7 +24,6 @@
 
 #include "../fixtures/cmocka_all.h"
 
-#define NS_PER_MS UINT64_C(1000000)
 #define FIXED_BYTES 12 /* of a message of DNS, before its question */
 
 /* What the name server knows.  It does not answer at all for what has no data. */

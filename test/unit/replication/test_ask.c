@@ -16,7 +16,6 @@
 
 #include "../fixtures/cmocka_all.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 #define TIMEOUT_S 30
 
 static uint64_t now_ns = 1000 * NS_PER_S;

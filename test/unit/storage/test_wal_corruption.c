@@ -13,7 +13,6 @@
 #include "base/ipc/root.h"
 #include "storage/wal/state.h"
 
-#define NS_PER_MS UINT64_C(1000000)
 #define SEGMENT_1 "wal/0000000000000001-0000000000000001"
 #define SEGMENT_2 "wal/0000000000000002-0000000000000001"
 

@@ -330,7 +330,6 @@ turn_end(Shm *shm, uint32_t slot)
  * nothing, and core dumps leave its stack out.
  */
 
-#define NS_PER_MS 1000000
 #define STACK_BYTES (192 * 1024)
 /*
  * A backend that leaves the queue wakes the backends that may hash next, but a killed backend

@@ -14,7 +14,6 @@
 #include "base/utils/socket.h"
 #include "line.h"
 
-#define NS_PER_MS 1000000
 /* line_is_full() asks the kernel once per so many bytes. */
 #define UNCHECKED_MAX (8 * 1024)
 /* Input counts as old after this time.  The kernel measures it in ticks, of at most TICK_MS. */

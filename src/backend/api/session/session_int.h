@@ -26,8 +26,6 @@
 #include "network/tls/stream.h"
 #include "storage/pagecache/page.h"
 
-#define NS_PER_MS 1000000
-
 #define BUFFER_BYTES (64 * 1024)
 
 typedef enum SessionPhase

@@ -19,8 +19,6 @@
 #include "base/utils/utf8.h"
 #include "storage/store/lease.h"
 
-#define NS_PER_MS 1000000
-
 /* A key of the form NAME/LEASE. */
 typedef struct FoundKey
 {

@@ -17,7 +17,6 @@
 #include "base/ipc/root.h"
 
 #define FAILED_PRECONDITION 9 /* gRPC status code */
-#define NS_PER_MS 1000000
 
 static uint32_t
 cluster_level(const Rpc *rpc)

@@ -15,7 +15,6 @@
 #include "replication/history/identity.h"
 #include "storage/pagecache/page.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /* One copy takes at most this many parts. */
 #define BATCH_PARTS_MAX 64
 /* The longest file name in archive/, including its NUL. */

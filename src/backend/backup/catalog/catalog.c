@@ -351,7 +351,6 @@ catalog_put_restore(const Catalog *catalog, int64_t revision, const char *target
 
 /* ---- the owner ---- */
 
-#define NS_PER_S UINT64_C(1000000000)
 #define MARKER_ALIVE "alive"
 #define HEARTBEAT_TIMEOUT_MAX_S 20
 /* Lets the parts of a busy cluster arrive in time, so that it needs no other heartbeat. */

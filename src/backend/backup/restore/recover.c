@@ -36,7 +36,6 @@
 #include "etcdformat/ids/ids.h"
 #include "storage/pagecache/checkpoint.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /* A recovery target is forgotten if the cluster has kept archiving this long after it was set. */
 #define TARGET_LIFETIME_NS (3600 * NS_PER_S)
 /* The pause after a failure doubles, because each attempt downloads a backup. */

@@ -120,7 +120,6 @@ metrics_histogram(MetricsPage *page, const ListedHistogram *histogram, const cha
 /* ==== calls ==== */
 
 #define LABELS_SIZE 160
-#define NS_PER_MS UINT64_C(1000000)
 
 typedef struct CountedMethod
 {

@@ -26,7 +26,6 @@
 #include "base/port/clock.h"
 #include "resolve_int.h"
 
-#define MS_PER_S 1000
 #define MILLISECONDS(count) (UINT64_C(1000000) * (count))
 
 /* A query that has had no response for this long is repeated, to the next server if there is one. */

@@ -24,7 +24,6 @@
 /* Least value of --raft-read-timeout and --raft-write-timeout in ns, the same as in etcd. */
 #define LINK_TIMEOUT_LEAST INT64_C(5000000000)
 #define QUOTA_DEFAULT (UINT64_C(2) * 1024 * 1024 * 1024)
-#define NS_PER_MS 1000000
 
 static int config_refuse(const char *error);
 

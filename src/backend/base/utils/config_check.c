@@ -217,8 +217,6 @@ tls_warn(const Config *of)
  */
 
 #define MAX_ELECTION_MS 50000
-#define NS_PER_HOUR INT64_C(3600000000000)
-#define NS_PER_MS INT64_C(1000000)
 
 /* ---- URLs (BOOT-11, BOOT-15) ---- */
 

@@ -20,9 +20,6 @@
 #include "base/utils/instant.h"
 #include "base/utils/units.h"
 
-#define MINUTE_S 60
-#define HOUR_S 3600
-#define DAY_S 86400
 #define YEAR_10000_S INT64_C(253402300800)
 #define DIGITS "0123456789"
 #define UNSET (-1)
@@ -319,7 +316,7 @@ take_offset(Fields *f)
 		return false;
 	if (hours > 23 || minutes > 59 || seconds > 59)
 		return refuse(f, "is impossible: the offset from UTC is out of range");
-	offset_s = sign * (hours * HOUR_S + Max(minutes, 0) * MINUTE_S + Max(seconds, 0));
+	offset_s = sign * (hours * S_PER_HOUR + Max(minutes, 0) * S_PER_MINUTE + Max(seconds, 0));
 	/* Go repeats the offset if the zone has no name: "+0400 +04". */
 	if (f->has_offset && f->offset_s != offset_s)
 		return refuse(f, "is ambiguous: it has two different offsets from UTC");
@@ -437,7 +434,7 @@ find_zone(const char *name, int *offset_s)
 	{
 		if (strcasecmp(name, zones[i].name) == 0)
 		{
-			*offset_s = zones[i].minutes * MINUTE_S;
+			*offset_s = zones[i].minutes * S_PER_MINUTE;
 			return true;
 		}
 	}
@@ -471,13 +468,13 @@ complete_date(Fields *f, int64_t now_s)
 	if (f->month != UNSET)
 	{
 		f->year = utc_parts(civil_now_s).tm_year + 1900;
-		if (civil_seconds(f) - civil_now_s > 365 * DAY_S / 2)
+		if (civil_seconds(f) - civil_now_s > 365 * S_PER_DAY / 2)
 			f->year--;
 		return;
 	}
-	set_date(f, civil_now_s - (f->days_ago == 1 ? DAY_S : 0));
-	if (f->days_ago == UNSET && civil_seconds(f) - civil_now_s > DAY_S / 2)
-		set_date(f, civil_now_s - DAY_S);
+	set_date(f, civil_now_s - (f->days_ago == 1 ? S_PER_DAY : 0));
+	if (f->days_ago == UNSET && civil_seconds(f) - civil_now_s > S_PER_DAY / 2)
+		set_date(f, civil_now_s - S_PER_DAY);
 }
 
 static bool
@@ -513,7 +510,7 @@ local_offsets(int64_t civil_s, const char *zone, int offsets_s[2])
 	/* Any offset is less than a day, so these samples surround a change of the clocks. */
 	for (int64_t days = -1; days <= 1 && count < 2; days++)
 	{
-		int offset_s = (int) local_parts(civil_s + days * DAY_S).tm_gmtoff;
+		int offset_s = (int) local_parts(civil_s + days * S_PER_DAY).tm_gmtoff;
 		struct tm shown = local_parts(civil_s - offset_s);
 
 		if (shown.tm_gmtoff == offset_s && (count == 0 || offsets_s[0] != offset_s) &&
@@ -527,7 +524,8 @@ static const char *
 format_offset(char buffer[UNITS_TEXT_SIZE], int offset_s)
 {
 	(void) snprintf(buffer, UNITS_TEXT_SIZE, "%c%02d:%02d", offset_s < 0 ? '-' : '+',
-					abs(offset_s) / HOUR_S, abs(offset_s) % HOUR_S / MINUTE_S);
+					(int) (abs(offset_s) / S_PER_HOUR),
+					(int) (abs(offset_s) % S_PER_HOUR / S_PER_MINUTE));
 	return buffer;
 }
 
@@ -594,7 +592,7 @@ parse_timestamp(Fields *f, uint64_t now_ms, int64_t *seconds)
 		return false;
 	*seconds = civil_seconds(f) - f->offset_s;
 	/* As in POSIX time, a leap second counts as the second that follows it. */
-	if (f->second == 60 && (*seconds % DAY_S != 0 || utc_parts(*seconds).tm_mday != 1))
+	if (f->second == 60 && (*seconds % S_PER_DAY != 0 || utc_parts(*seconds).tm_mday != 1))
 		return refuse(f, "is impossible: a leap second can only end a month in UTC");
 	if (is_relative && *seconds > now_s)
 		return refuse(f, "is in the future, if it means %04d-%02d-%02d: give the full date",
@@ -785,8 +783,8 @@ format_distance(char *buffer, size_t size, int64_t ago_s)
 	char amount[UNITS_TEXT_SIZE];
 	int64_t seconds = ago_s < 0 ? -ago_s : ago_s;
 
-	if (seconds / DAY_S >= 3)
-		(void) snprintf(amount, sizeof(amount), "%" PRId64 "d", seconds / DAY_S);
+	if (seconds / S_PER_DAY >= 3)
+		(void) snprintf(amount, sizeof(amount), "%" PRId64 "d", seconds / S_PER_DAY);
 	else
 		(void) duration_format(amount, seconds * 1000000000);
 	(void) snprintf(buffer, size, "%s%s%s", ago_s < 0 ? "in " : "", amount,

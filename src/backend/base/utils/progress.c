@@ -13,7 +13,6 @@
 #include "base/utils/progress.h"
 #include "base/utils/units.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /* Progress is shown only if the work takes longer than this. */
 #define QUIET_NS NS_PER_S
 #define AT_TERMINAL_NS (NS_PER_S / 10)

@@ -31,7 +31,6 @@
 #include "storage/wal/segment.h"
 
 #define SLEEP_MS 250
-#define NS_PER_MS UINT64_C(1000000)
 
 const DeclaredList *
 auto_initial_list(void)

@@ -22,8 +22,6 @@
 #include "rpc.pb-c.h"
 #include "storage/store/declared.h"
 
-#define NS_PER_MS UINT64_C(1000000)
-
 /* ==== the members of a new cluster ==== */
 
 /*

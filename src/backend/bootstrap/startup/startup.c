@@ -43,8 +43,6 @@
 #include "storage/store/store.h"
 #include "storage/wal/state.h"
 
-#define NS_PER_MS UINT64_C(1000000)
-
 /* ==== who this member is ==== */
 
 /* ==== the addresses of the own host names ==== */

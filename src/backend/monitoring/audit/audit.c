@@ -259,7 +259,6 @@ audit_lines(const char packet[AUDIT_PACKET_BYTES], uint64_t wall_ns, char text[A
  */
 
 #define SEND_TIMEOUT_MS 1000
-#define NS_PER_MS UINT64_C(1000000)
 
 static struct
 {

@@ -378,7 +378,6 @@ collector_add_traffic(Shm *shm, FiguresHour *hour)
 
 /* ==== samples ==== */
 
-#define NS_PER_MS 1000000
 #define SAMPLE_NS (NS_PER_HOUR / FIGURES_SAMPLES)
 
 StaticAssert(HISTOGRAM_BOUNDS_WAL_FSYNC + 1 <= lengthof(((Sampler *) 0)->syncs),
@@ -501,9 +500,8 @@ figures_activity(const FiguresHour *hour)
 
 /* ==== the process ==== */
 
-#define COLLECTOR_NS_PER_MS UINT64_C(1000000)
 #define COLLECT_INTERVAL_MS 5000
-#define SAVE_INTERVAL_NS (60 * 1000 * COLLECTOR_NS_PER_MS)
+#define SAVE_INTERVAL_NS (60 * 1000 * NS_PER_MS)
 
 typedef struct Collector
 {

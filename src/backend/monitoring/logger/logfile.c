@@ -33,7 +33,6 @@
 #define STAMP_FORM "0000-00-00T00-00-00.000"
 #define STAMP_LENGTH (sizeof(STAMP_FORM) - 1)
 #define PIECE_BYTES (64 * 1024)
-#define NS_PER_MS UINT64_C(1000000)
 #define DAY_MS (INT64_C(86400) * 1000)
 /*
  * The pause after a file was removed because of its age.  If the clock is far ahead for some

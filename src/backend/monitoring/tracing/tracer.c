@@ -18,7 +18,6 @@
 #include "monitoring/tracing/tracer.h"
 
 #define EXPORT_PATH "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
-#define NS_PER_S INT64_C(1000000000)
 #define TIMEOUT_NS (10 * NS_PER_S) /* OpenTelemetry's default */
 /* Between exports of partial batches, after a failure, and until a claimed position is overdue. */
 #define INTERVAL_S 1

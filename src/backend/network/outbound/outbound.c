@@ -15,7 +15,6 @@
 #include "base/port/clock.h"
 #include "network/outbound/outbound.h"
 
-#define NS_PER_S INT64_C(1000000000)
 /* A signal may set the stop flag just before ppoll() starts. */
 #define STOP_CHECK_NS (NS_PER_S / 10)
 #define RECEIVE_BYTES (64 * 1024)

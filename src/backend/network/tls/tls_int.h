@@ -16,7 +16,6 @@
 #include "network/tls/keys.h"
 #include "network/tls/stream.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 #define TICKET_KEYS_BYTES 80 /* a name, and keys for AES-256 and HMAC-SHA256 */
 /*
  * Up to this OpenSSL security level, 1024-bit RSA certificates are accepted, as in etcd.  A higher

@@ -97,7 +97,6 @@ find_member_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacte
  * Runs in the compare and startup processes.
  */
 
-#define NS_PER_MS UINT64_C(1000000)
 /* Client requests have priority over hashing, so a busy member may take this many times as long. */
 #define PEER_SLOWDOWN_MAX 4
 

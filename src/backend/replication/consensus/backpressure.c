@@ -25,7 +25,6 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/requests.h"
 
-#define NS_PER_SECOND 1e9
 /*
  * Unused tokens expire after this time, which keeps the flow steady.  It must exceed the time to
  * flush and apply an entry, because all entries in flight count against the bucket.
@@ -48,7 +47,7 @@ estimate_free_rate(const BackpressureState *state, const Shm *shm)
 {
 	double speed =
 		(double) atomic_load_explicit(&shm->positions->write_speed, memory_order_relaxed) /
-		NS_PER_SECOND;
+		NS_PER_S;
 
 	return speed == 0 ? 0 : Max(speed, state->free_rate);
 }
@@ -68,7 +67,7 @@ update_averages(BackpressureState *state, const Shm *shm, uint64_t applied, doub
 		state->frames_per_entry = 1;
 	else if (elapsed_ns > 0)
 		state->free_rate +=
-			(freed / elapsed_ns - state->free_rate) * Min(elapsed_ns / NS_PER_SECOND, 1.0);
+			(freed / elapsed_ns - state->free_rate) * Min(elapsed_ns / NS_PER_S, 1.0);
 	state->last_available = available;
 	if (entries > 0)
 		state->frames_per_entry +=

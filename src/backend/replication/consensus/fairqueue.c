@@ -40,7 +40,6 @@
 #define LARGE_FACTOR 2
 
 /* A write budget is a rate per second, and allows a burst of one second. */
-#define SECOND_NS UINT64_C(1000000000)
 
 #define FLOW_PROBES 8
 
@@ -89,7 +88,7 @@ read_budget(const Consensus *c, Flow *flow)
 		return;
 	for (uint32_t place = 0; budget_at(c->shm, place, &budget); place++)
 		if (budget.of == BUDGET_OF_USER && budget.user == user && budget.limits[BUDGET_WRITES] > 0)
-			write_ns = SECOND_NS / budget.limits[BUDGET_WRITES];
+			write_ns = NS_PER_S / budget.limits[BUDGET_WRITES];
 	if (budgets_change_count(c->shm) != changes)
 		return;
 	flow->budgets_seen = changes;
@@ -138,7 +137,7 @@ static bool
 has_budget(const Consensus *c, const Flow *flow, uint64_t ahead)
 {
 	return flow->write_ns == 0 ||
-		   bucket_level(&flow->budget, c->now_ns, SECOND_NS) > ahead * flow->write_ns;
+		   bucket_level(&flow->budget, c->now_ns, NS_PER_S) > ahead * flow->write_ns;
 }
 
 /* Members may together exceed a budget before they see each other's writes, hence the debt. */
@@ -146,7 +145,7 @@ static void
 charge_budget(const Consensus *c, Flow *flow)
 {
 	if (flow->write_ns != 0)
-		bucket_take(&flow->budget, c->now_ns, SECOND_NS, flow->write_ns, 2 * SECOND_NS);
+		bucket_take(&flow->budget, c->now_ns, NS_PER_S, flow->write_ns, 2 * NS_PER_S);
 }
 
 /*

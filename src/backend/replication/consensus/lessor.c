@@ -22,7 +22,6 @@
 #include "consensus_int.h"
 #include "storage/store/lease.h"
 
-#define NS_PER_S UINT64_C(1000000000)
 /*
  * If the process has stood still, the clock of leases goes forward by only this many heartbeat
  * intervals.

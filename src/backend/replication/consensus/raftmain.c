@@ -24,7 +24,6 @@
 #include "replication/consensus/consensus.h"
 #include "storage/wal/recovery.h"
 
-#define NS_PER_MS UINT64_C(1000000)
 /*
  * With --initial-election-tick-advance, a new process waits this many ticks before its first
  * election: enough to connect the links and to hear a leader.  Otherwise it waits an election

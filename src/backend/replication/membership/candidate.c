@@ -14,19 +14,18 @@
 #include "replication/membership/candidate.h"
 #include "storage/wal/recovery.h"
 
-#define SECOND_NS UINT64_C(1000000000)
-#define SEED_ROUND_NS (SECOND_NS / 4)
-#define OTHER_ROUND_NS (2 * SECOND_NS)
+#define SEED_ROUND_NS (NS_PER_S / 4)
+#define OTHER_ROUND_NS (2 * NS_PER_S)
 /* With "new", a stalled member that has never shown data delays a majority for this long. */
-#define STALLED_NS (30 * SECOND_NS)
+#define STALLED_NS (30 * NS_PER_S)
 /* Founders that remember each other, and exit and restart, must stay long enough to meet. */
-#define MEETING_NS (10 * SECOND_NS)
+#define MEETING_NS (10 * NS_PER_S)
 
 /* A leader repeats its probe well within this time, even if other members are slow to respond. */
 static uint64_t
 leader_silence_ns(void)
 {
-	return 5 * (uint64_t) probe_timeout_ms() * (SECOND_NS / 1000);
+	return 5 * (uint64_t) probe_timeout_ms() * (NS_PER_S / 1000);
 }
 
 static const char *

@@ -37,7 +37,6 @@
 #include "storage/transfer/transfer.h"
 #include "storage/wal/wal.h"
 
-#define NS_PER_MS UINT64_C(1000000)
 /* A member sends its state in chunks of this many bytes.  Each chunk is one message. */
 #define PEER_CHUNK_BYTES (256 * 1024)
 

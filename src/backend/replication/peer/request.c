@@ -12,7 +12,6 @@
 #include "base/port/largestatic.h"
 #include "replication/peer/call.h"
 
-#define NS_PER_MS INT64_C(1000000)
 /* Even the list of 64 members with 16 URLs each is shorter. */
 #define RESPONSE_BYTES_MAX (1024 * 1024)
 /* For connecting and the handshake.  It is short, because a machine that is off never responds. */

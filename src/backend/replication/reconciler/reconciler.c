@@ -29,7 +29,6 @@
 #include "storage/wal/recovery.h"
 #include "survey.h"
 
-#define NS_PER_MS UINT64_C(1000000)
 #define BUSY_MS 50
 #define IDLE_MS 200
 /* The pause between two rounds of probes to all voters. */

@@ -15,14 +15,13 @@
 #include "base/utils/log.h"
 #include "base/utils/utf8.h"
 
-#define DELETES_NS_PER_SECOND UINT64_C(1000000000)
 /* A burst ends with a pause, and a long one gets a record every minute. */
-#define BURST_PAUSE_NS (2 * DELETES_NS_PER_SECOND)
-#define BURST_MAX_NS (60 * DELETES_NS_PER_SECOND)
+#define BURST_PAUSE_NS (2 * NS_PER_S)
+#define BURST_MAX_NS (60 * NS_PER_S)
 /* Deletes that are further apart never add up to a record. */
 #define BURST_GAP_NS (BURST_MAX_NS / LARGE_DELETE_KEYS)
 /* The rate limit is no looser than that of the server log, which would drop any line. */
-#define RECORD_INTERVAL_NS (10 * DELETES_NS_PER_SECOND)
+#define RECORD_INTERVAL_NS (10 * NS_PER_S)
 #define RECORD_BURST_NS (30 * RECORD_INTERVAL_NS)
 
 /* ---- records ---- */

@@ -28,17 +28,16 @@
 #include "storage/wal/scrub.h"
 #include "storage/wal/state.h"
 
-#define SECOND_NS UINT64_C(1000000000)
 /* A member that has just started needs its disk for recovery and for a cold cache. */
-#define START_DELAY_NS (60 * SECOND_NS)
+#define START_DELAY_NS (60 * NS_PER_S)
 #define START_DELAY_DIVISOR 16
-#define SAVE_EVERY_NS (300 * SECOND_NS)
+#define SAVE_EVERY_NS (300 * NS_PER_S)
 /* Bounds the delay of a checkpoint.  With 10 calls per second, it also caps the rate. */
 #define BURST_BYTES (UINT64_C(2) * 1024 * 1024)
 /* What the small files count as.  It is also the size of an empty member. */
 #define SMALL_FILES_BYTES (UINT64_C(24) * 1024)
 /* The applier may need some time to rewrite its file. */
-#define REWRITE_TIMEOUT_NS (10 * SECOND_NS)
+#define REWRITE_TIMEOUT_NS (10 * NS_PER_S)
 
 typedef enum ScrubPhase
 {
@@ -171,7 +170,7 @@ small_files_check(Scrubber *scrubber, bool from_disk, uint64_t now_ns)
 	BackendArea *own = scrubber->shm->areas[PROC_CHECKPOINTER];
 	const char *failed = NULL;
 
-	scrubber->check_ns = now_ns + SECOND_NS;
+	scrubber->check_ns = now_ns + NS_PER_S;
 	for (size_t i = 0; i < lengthof(small_files); i++)
 	{
 		const SmallFile *file = &small_files[i];
@@ -304,7 +303,7 @@ scrub_advance(Scrubber *scrubber, uint64_t now_ns, uint64_t *bytes)
 		small_files_check(scrubber, true, now_ns);
 		state_file_check(scrubber);
 		*bytes += SMALL_FILES_BYTES;
-		progress->completed_at = scrubber->clock->wall_ns(scrubber->clock) / SECOND_NS;
+		progress->completed_at = scrubber->clock->wall_ns(scrubber->clock) / NS_PER_S;
 		atomic_store(&shm->repairs->scrubbed_at, progress->completed_at);
 		scrub_enter(scrubber, SCRUB_PAGES);
 		log_debug("scrub complete");
@@ -372,7 +371,7 @@ scrubber_create(Shm *shm, FileOps *fs, const ClockOps *clock, Checkpointer *chec
 	scrubber->clock = clock;
 	scrubber->checkpointer = checkpointer;
 	/* A shorter interval could not be kept, and would overflow `earned`. */
-	scrubber->interval_ns = interval_ns == 0 ? 0 : Max(interval_ns, SECOND_NS);
+	scrubber->interval_ns = interval_ns == 0 ? 0 : Max(interval_ns, NS_PER_S);
 	scrubber->earned_ns =
 		clock->monotonic_ns(clock) + Min(START_DELAY_NS, interval_ns / START_DELAY_DIVISOR);
 	scrubber->version = shm->recovered->directory_version;

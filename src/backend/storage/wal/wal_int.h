@@ -15,8 +15,6 @@
 #include "storage/wal/state.h"
 #include "storage/wal/wal.h"
 
-#define NS_PER_MS UINT64_C(1000000)
-
 /* Returns a random salt that is neither 0 nor `other`. */
 extern uint32_t wal_new_salt(uint32_t other);
 

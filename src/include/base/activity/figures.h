@@ -14,7 +14,6 @@
 
 #define FIGURES_FILE "figures"
 #define FIGURES_HOURS 168 /* a week */
-#define NS_PER_HOUR (UINT64_C(3600) * 1000000000)
 
 #define FIGURES_SAMPLES 12 /* samples per hour */
 #define FIGURES_WARNINGS 16

@@ -72,7 +72,7 @@ make_store(void)
 	apply(ENTRY_LEVEL, (const uint8_t *) &entry, sizeof(entry));
 }
 
-/* As restore/log.c puts it together. */
+/* As restore/apply.c puts it together. */
 static void
 apply_logged(const TranslatedEntry *entry)
 {

@@ -1,18 +1,18 @@
 /*
- * followsource.c
+ * source.c
  *	  follow: the connection to the old cluster.
  *
  * An address may lead to another history after a restore, or through a load balancer.  So all data
  * comes over one connection, which history_verify() has checked [ctl-8].  Any failure closes it,
  * and nothing here reconnects by itself.
  *
- * src/bin/rusdctl/followsource.c
+ * src/bin/rusdctl/follow/source.c
  */
 #include "rusd_fe.h"
 
 #include <poll.h>
 
-#include "advise.h"
+#include "../advise.h"
 #include "follow.h"
 
 /* A zero byte is the lowest key.  As a range end, it means an open range. */

@@ -1,8 +1,8 @@
 /*
- * recoverapply.c
+ * apply.c
  *	  Writes a plan with optimistic concurrency control [ctl-12].
  *
- * src/bin/rusdctl/recoverapply.c
+ * src/bin/rusdctl/recover/apply.c
  */
 #include "rusd_fe.h"
 

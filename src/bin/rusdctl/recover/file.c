@@ -1,8 +1,8 @@
 /*
- * recoverfile.c
+ * file.c
  *	  Key states, and the sequential files that keep them out of memory.
  *
- * src/bin/rusdctl/recoverfile.c
+ * src/bin/rusdctl/recover/file.c
  */
 #include "rusd_fe.h"
 

@@ -1,8 +1,8 @@
 /*
- * recoverundo.c
+ * undo.c
  *	  The undo file of rusdctl recover (doc/internals/formats/undo.md).
  *
- * src/bin/rusdctl/recoverundo.c
+ * src/bin/rusdctl/recover/undo.c
  */
 #include "rusd_fe.h"
 

@@ -1,15 +1,15 @@
 /*
- * recoverquota.c
+ * quota.c
  *	  Checks that the writes of rusdctl recover fit the quota.
  *
  * A recovery that fills the store raises NOSPACE for every client, and stops halfway.  But the
  * source is saved by then, so a recovery that may still succeed gets only a warning.
  *
- * src/bin/rusdctl/recoverquota.c
+ * src/bin/rusdctl/recover/quota.c
  */
 #include "rusd_fe.h"
 
-#include "advise.h"
+#include "../advise.h"
 #include "base/port/clock.h"
 #include "recover.h"
 #include "storage/store/estimate.h"

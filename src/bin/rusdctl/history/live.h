@@ -1,11 +1,11 @@
 /*
- * changeslive.h
+ * live.h
  *	  The live cluster as a source of changes.c.
  *
- * src/bin/rusdctl/changeslive.h
+ * src/bin/rusdctl/history/live.h
  */
-#ifndef RUSDCTL_CHANGESLIVE_H
-#define RUSDCTL_CHANGESLIVE_H
+#ifndef RUSDCTL_HISTORY_LIVE_H
+#define RUSDCTL_HISTORY_LIVE_H
 
 #include "changes.h"
 
@@ -16,4 +16,4 @@ typedef void ChangeOffer(const ChangeQuery *query, size_t selection, const KeyCh
 extern int live_changes(const ChangeQuery *query, ChangeOffer *offer, ChangeReach *reach,
 						const char **error);
 
-#endif /* RUSDCTL_CHANGESLIVE_H */
+#endif /* RUSDCTL_HISTORY_LIVE_H */

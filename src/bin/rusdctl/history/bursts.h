@@ -2,7 +2,7 @@
  * bursts.h
  *	  Finds the deletes that stand out from those around them.
  *
- * src/bin/rusdctl/bursts.h
+ * src/bin/rusdctl/history/bursts.h
  */
 #ifndef RUSDCTL_BURSTS_H
 #define RUSDCTL_BURSTS_H

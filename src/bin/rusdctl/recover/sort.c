@@ -1,11 +1,11 @@
 /*
- * recoversort.c
+ * sort.c
  *	  Reduces a stream of key states to the last one of each key, in key order and bounded memory.
  *
  * Sorted runs are merged like the carries of a binary counter, so each state is copied a logarithmic
  * number of times, and few files are open.
  *
- * src/bin/rusdctl/recoversort.c
+ * src/bin/rusdctl/recover/sort.c
  */
 #include "rusd_fe.h"
 

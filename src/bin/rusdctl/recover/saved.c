@@ -1,12 +1,12 @@
 /*
- * recoversaved.c
+ * saved.c
  *	  Keeps the source of rusdctl recover on disk until the recovery has succeeded [ctl-15].
  *
  * The files are in $TMPDIR, which every run needs anyway, so that the working directory does not
  * matter.  A name has a hash of what the user asked for, by which a rerun finds it, and a random
  * suffix, so that no run replaces the file of another.  Runs that write hold a shared lock on it.
  *
- * src/bin/rusdctl/recoversaved.c
+ * src/bin/rusdctl/recover/saved.c
  */
 #include "rusd_fe.h"
 
@@ -17,7 +17,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "advise.h"
+#include "../advise.h"
+#include "../remotearchive.h"
+#include "../snapshotstream.h"
 #include "base/port/clock.h"
 #include "base/port/filelock.h"
 #include "base/port/fork.h"
@@ -25,8 +27,6 @@
 #include "base/utils/glob.h"
 #include "base/utils/instant.h"
 #include "recover.h"
-#include "remotearchive.h"
-#include "snapshotstream.h"
 
 #define SAVED_MAGIC "rusd-source-1"
 #define NAME_PREFIX "rusd-recover-"

@@ -1,17 +1,17 @@
 /*
- * recoversource.c
+ * source.c
  *	  Reads the source of rusdctl recover: the state at one point, or the last values of deleted keys.
  *
- * src/bin/rusdctl/recoversource.c
+ * src/bin/rusdctl/recover/source.c
  */
 #include "rusd_fe.h"
 
+#include "../history/changes.h"
+#include "../remotearchive.h"
+#include "../snapshot.h"
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
-#include "changes.h"
 #include "recover.h"
-#include "remotearchive.h"
-#include "snapshot.h"
 
 bool
 origin_has_archive(const Origin *origin)

@@ -1,8 +1,8 @@
 /*
- * recoverplan.c
+ * plan.c
  *	  Chooses each key's action by a merge join of the source and the cluster's keys.
  *
- * src/bin/rusdctl/recoverplan.c
+ * src/bin/rusdctl/recover/plan.c
  */
 #include "rusd_fe.h"
 

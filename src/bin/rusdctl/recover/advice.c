@@ -1,14 +1,14 @@
 /*
- * recoveradvice.c
+ * advice.c
  *	  The commands that rusdctl recover advises.
  *
  * An alternative source never inherits --overwrite or --delete-new, so it only creates missing keys.
  *
- * src/bin/rusdctl/recoveradvice.c
+ * src/bin/rusdctl/recover/advice.c
  */
 #include "rusd_fe.h"
 
-#include "advise.h"
+#include "../advise.h"
 #include "base/port/scratch.h"
 #include "recover.h"
 

@@ -5,15 +5,15 @@
  * This file checks the options and the source, and orders the steps.  All that can fail without the
  * cluster comes before the first write [ctl-11].
  *
- * src/bin/rusdctl/recover.c
+ * src/bin/rusdctl/recover/recover.c
  */
 #include "rusd_fe.h"
 
+#include "../remotearchive.h"
+#include "../selection.h"
+#include "../timeoption.h"
 #include "base/port/clock.h"
 #include "recover.h"
-#include "remotearchive.h"
-#include "selection.h"
-#include "timeoption.h"
 
 /*
  * A server's gRPC layer accepts 512 KiB more than its --max-request-bytes.  So a batch below this

@@ -1,5 +1,5 @@
 /*
- * followhistory.c
+ * history.c
  *	  follow: verifies that the old cluster still has the history that the new one has copied.
  *
  * A restored or forced cluster may keep its ID, and grow past the copied revision.  So only the
@@ -11,7 +11,7 @@
  * --bump-revision leaves.  Then snapshots of both clusters decide.  They are also the only way to
  * compare passwords.
  *
- * src/bin/rusdctl/followhistory.c
+ * src/bin/rusdctl/follow/history.c
  */
 #include "rusd_fe.h"
 

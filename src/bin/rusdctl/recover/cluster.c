@@ -1,11 +1,11 @@
 /*
- * recovercluster.c
+ * cluster.c
  *	  The requests of rusdctl recover.
  *
  * Only a read opens a connection, and every response is checked.  So a write goes only to an endpoint
  * that has shown the ID of the planned cluster [ctl-12].
  *
- * src/bin/rusdctl/recovercluster.c
+ * src/bin/rusdctl/recover/cluster.c
  */
 #include "rusd_fe.h"
 

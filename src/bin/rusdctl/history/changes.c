@@ -2,16 +2,16 @@
  * changes.c
  *	  Chooses the source of a stream of changes, filters it, and describes how far it reaches.
  *
- * src/bin/rusdctl/changes.c
+ * src/bin/rusdctl/history/changes.c
  */
 #include "rusd_fe.h"
 
+#include "../ctl.h"
+#include "../remotearchive.h"
+#include "../snapshot.h"
 #include "base/port/scratch.h"
 #include "base/utils/instant.h"
-#include "changeslive.h"
-#include "ctl.h"
-#include "remotearchive.h"
-#include "snapshot.h"
+#include "live.h"
 
 /* Returns selection_count if none has the key. */
 static size_t

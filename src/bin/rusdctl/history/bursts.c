@@ -4,12 +4,12 @@
  *
  * The measure is the median of a run, per revision and per second, because a burst hardly moves it.
  *
- * src/bin/rusdctl/bursts.c
+ * src/bin/rusdctl/history/bursts.c
  */
 #include "rusd_fe.h"
 
+#include "../ctl.h"
 #include "bursts.h"
-#include "ctl.h"
 
 /* So many times the median stands out. */
 #define CONTRAST 3

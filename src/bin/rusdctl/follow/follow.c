@@ -2,7 +2,7 @@
  * follow.c
  *	  follow: live migration, which replicates an old cluster to a new one and then cuts over.
  *
- * src/bin/rusdctl/follow.c
+ * src/bin/rusdctl/follow/follow.c
  */
 #include "rusd_fe.h"
 
@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "advise.h"
+#include "../advise.h"
 #include "follow.h"
 
 /*

@@ -2,17 +2,17 @@
  * history.c
  *	  history: lists the changes of keys, as lines or as one streamed JSON object.
  *
- * src/bin/rusdctl/history.c
+ * src/bin/rusdctl/history/history.c
  */
 #include "rusd_fe.h"
 
-#include "../common/jsontext.h"
-#include "advise.h"
+#include "../../common/jsontext.h"
+#include "../advise.h"
+#include "../ctl.h"
+#include "../remotearchive.h"
+#include "../timeoption.h"
 #include "bursts.h"
 #include "changes.h"
-#include "ctl.h"
-#include "remotearchive.h"
-#include "timeoption.h"
 
 /* A run of deletes is held back until it ends, or reaches one of these. */
 #define RUN_ITEMS_MAX 32768

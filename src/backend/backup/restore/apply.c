@@ -1,9 +1,9 @@
 /*
- * log.c
+ * apply.c
  *	  Applies entries without writing a log, among them those of the log behind a file: that of a member
  *	  of etcd, or the archived log behind a backup.
  *
- * src/backend/backup/restore/log.c
+ * src/backend/backup/restore/apply.c
  */
 #include "rusd.h"
 

@@ -1,12 +1,12 @@
 /*
- * recoverprint.c
+ * print.c
  *	  Prints the plan and outcome of rusdctl recover, as text or as one streamed JSON object.
  *
- * src/bin/rusdctl/recoverprint.c
+ * src/bin/rusdctl/recover/print.c
  */
 #include "rusd_fe.h"
 
-#include "../common/jsontext.h"
+#include "../../common/jsontext.h"
 #include "recover.h"
 
 static const char *const action_names[ACTION_COUNT] = {

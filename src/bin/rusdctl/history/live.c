@@ -1,19 +1,19 @@
 /*
- * changeslive.c
+ * live.c
  *	  Reads a live cluster's history with a watch that ends, and asks its members for the times.
  *
  * A linearizable read fixes the last revision.  The watch is complete once an event or a progress
  * notification reaches it [ctl-14].  The server checks the user's permission, as for any watch.
  *
- * src/bin/rusdctl/changeslive.c
+ * src/bin/rusdctl/history/live.c
  */
 #include "rusd_fe.h"
 
 #include <stdarg.h>
 
+#include "../ctl.h"
 #include "base/utils/instant.h"
-#include "changeslive.h"
-#include "ctl.h"
+#include "live.h"
 
 /* A server drops a progress request while the watch catches up, so the request is repeated. */
 #define PROGRESS_INTERVAL_NS (20 * NS_PER_MS)

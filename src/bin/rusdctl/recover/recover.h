@@ -4,16 +4,16 @@
  *
  * Unless stated otherwise, these functions end the program on failure.
  *
- * src/bin/rusdctl/recover.h
+ * src/bin/rusdctl/recover/recover.h
  */
 #ifndef RUSDCTL_RECOVER_H
 #define RUSDCTL_RECOVER_H
 
+#include "../batch.h"
+#include "../selection.h"
 #include "backup/restore/restore.h"
-#include "batch.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
-#include "selection.h"
 
 /* A key that does not exist has only its name, and so the version 0. */
 typedef RecordKeyValue KeyState;
@@ -36,7 +36,7 @@ as_bytes(ProtobufCBinaryData binary)
 	return (Bytes){binary.data, binary.len};
 }
 
-/* ==== recoverfile.c ==== */
+/* ==== file.c ==== */
 
 /* A sequence of KeyValue messages, framed as in KeyExtract.output. */
 typedef struct KeyFile
@@ -77,7 +77,7 @@ extern RestoreRange *keyfile_read_ranges(KeyFile *file, size_t count);
 /* Reports errno. */
 does_not_return extern void keyfile_fail(const KeyFile *file, const char *verb);
 
-/* ==== recoversort.c ==== */
+/* ==== sort.c ==== */
 
 /* An external merge sort by key, which keeps the state that was added last for each key. */
 typedef struct KeySort KeySort;
@@ -89,7 +89,7 @@ extern KeyFile keysort_end(KeySort *sort);
 /* Merges the rest of two files in key order into a temporary one.  `newer` wins for equal keys. */
 extern KeyFile keyfile_merge(KeyFile *older, KeyFile *newer);
 
-/* ==== recoverplan.c ==== */
+/* ==== plan.c ==== */
 
 typedef enum Action
 {
@@ -163,7 +163,7 @@ extern bool plan_next_write(Plan *plan, Step *step);
 /* An upper bound of what the step adds to a transaction. */
 extern size_t step_bytes(const Step *step);
 
-/* ==== recoveradvice.c ==== */
+/* ==== advice.c ==== */
 
 extern Selection *plan_selections(const Plan *plan);
 
@@ -186,14 +186,14 @@ extern const char *advise_history(const Plan *plan, size_t range);
 extern const char *advise_backups(const Plan *plan, bool offers_archive);
 extern const char *advise_state_of_source(const Plan *plan);
 
-/* ==== recoverundo.c ==== */
+/* ==== undo.c ==== */
 
 /* Ensures that the file durably records all writes of the plan.  Never changes an existing file. */
 extern void undo_save(const char *path, Plan *plan);
 /* Verifies the file and sets the plan's ranges and source.  The result is for plan_build(). */
 extern KeyFile undo_open(const char *path, Plan *plan);
 
-/* ==== recovercluster.c ==== */
+/* ==== cluster.c ==== */
 
 typedef enum WriteResult
 {
@@ -224,7 +224,7 @@ extern const Rusdpb__RevisionTimesResponse *cluster_times(uint64_t wall_ms);
 /* The time at which to give up on an outage that begins now. */
 extern int64_t cluster_retry_deadline(void);
 
-/* ==== recoverprint.c ==== */
+/* ==== print.c ==== */
 
 /* The five counts add up to Plan.writes. */
 typedef struct Outcome
@@ -246,7 +246,7 @@ extern void print_plan(Plan *plan, bool will_apply);
 extern void print_failed_key(const char *reason, Bytes key);
 extern void print_outcome(const Plan *plan, const Outcome *outcome);
 
-/* ==== recoversource.c ==== */
+/* ==== source.c ==== */
 
 /* The source as the options name it. */
 typedef struct Origin
@@ -277,7 +277,7 @@ extern void check_later_deletes(const Origin *origin, Plan *plan);
 /* Warns if keys were written between the source's revision and their delete. */
 extern void check_stale_values(Plan *plan, bool will_apply);
 
-/* ==== recoversaved.c ==== */
+/* ==== saved.c ==== */
 
 /*
  * The saved source (doc/internals/formats/saved-source.md).  A process has at most one, which stays open until
@@ -295,12 +295,12 @@ extern bool saved_lacks_options(const Plan *plan);
 /* Closes the file.  After a successful write of the plan, removes it if no run still needs it. */
 extern void saved_finish(const Plan *plan, bool was_applied);
 
-/* ==== recoverquota.c ==== */
+/* ==== quota.c ==== */
 
 /* If the writes would exceed the quota, ends the program, or warns in a preview. */
 extern void quota_check(Plan *plan, bool will_apply);
 
-/* ==== recoverapply.c ==== */
+/* ==== apply.c ==== */
 
 /* Writes the plan, and prints the outcome. */
 extern void plan_apply(Plan *plan);

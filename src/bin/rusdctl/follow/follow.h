@@ -4,13 +4,13 @@
  *
  * `ctl` and `source` describe the old cluster, and `target` the new one.
  *
- * src/bin/rusdctl/follow.h
+ * src/bin/rusdctl/follow/follow.h
  */
 #ifndef RUSDCTL_FOLLOW_H
 #define RUSDCTL_FOLLOW_H
 
+#include "../ctl.h"
 #include "base/format/follow.h"
-#include "ctl.h"
 
 /* The users and roles that the new cluster has. */
 typedef struct CopiedUsers
@@ -19,7 +19,7 @@ typedef struct CopiedUsers
 	bool is_enabled;   /* authentication is known to have been on */
 } CopiedUsers;
 
-/* ---- followsource.c: the old cluster ---- */
+/* ---- source.c: the old cluster ---- */
 
 typedef struct Source
 {
@@ -78,7 +78,7 @@ extern Rpc *follow_hash_begin(Client *client, int64_t revision);
 extern const Etcdserverpb__HashKVResponse *follow_hash_end(Client *client, Rpc *call,
 														   const char **why);
 
-/* ---- followtarget.c: the new cluster ---- */
+/* ---- target.c: the new cluster ---- */
 
 typedef struct Target
 {
@@ -141,7 +141,7 @@ extern void follow_protection(const char *path);
 /* Copies the old cluster's leases.  Returns their shortest granted TTL in seconds, or 0 if none. */
 extern int64_t follow_leases(void);
 
-/* ---- followhistory.c ---- */
+/* ---- history.c ---- */
 
 /*
  * Exits unless the connection leads to the history that the new cluster has copied.  Returns the

@@ -1,8 +1,8 @@
 /*
- * followtarget.c
+ * target.c
  *	  follow: copies the old cluster's keys, users and leases to the new cluster.
  *
- * src/bin/rusdctl/followtarget.c
+ * src/bin/rusdctl/follow/target.c
  */
 #include "rusd_fe.h"
 

@@ -5,13 +5,13 @@
  * Memory does not depend on the number of changes.  Unless stated otherwise, these functions end the
  * program on failure.  Times are in milliseconds since 1970, and 0 means unknown.
  *
- * src/bin/rusdctl/changes.h
+ * src/bin/rusdctl/history/changes.h
  */
 #ifndef RUSDCTL_CHANGES_H
 #define RUSDCTL_CHANGES_H
 
+#include "../selection.h"
 #include "backup/restore/changes.h"
-#include "selection.h"
 
 /*
  * Members learn of a commit at slightly different times, and each prints its own.  So a time limit

@@ -68,7 +68,8 @@ expect_refusal(Fixture *f, const char *file)
 	end(f);
 	assert_int_equal(recover(f, 0), RUSD_DAMAGED);
 	assert_non_null(strstr(f->message, file));
-	assert_non_null(strstr(f->message, WAL_CORRUPT_ADVICE));
+	assert_non_null(strstr(f->message, "`rusdctl verify"));
+	assert_non_null(strstr(f->message, "`rusdctl salvage NEW_FILE"));
 	assert_int_equal(f->disk->writes, writes);
 }
 

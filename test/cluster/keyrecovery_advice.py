@@ -346,6 +346,21 @@ def test_printed_times_select_their_events(store):
         assert store.recover("jobs/", "--prefix", "--deleted-since", record["deleted-at"])["totals"]["create"] == 120
 
 
+def test_reverting_excludes_changes_of_doubtful_time(store):
+    """Under load, a wrong put shares its time with earlier revisions."""
+    store.fill(MANY)
+    for number in range(500):
+        pass_seconds(0.005, every=0.005)
+        store.client.put(b"routine", b"")
+        if number == 400:
+            moment = "@%.3f" % (time.time() - 0.002)
+            store.client.put(b"jobs/00", b"wrong")
+            store.client.put(b"jobs/wrong", b"")
+    store.run("recover", "jobs/", "--prefix", "--to-time", moment, "--overwrite", "--delete-new", "--apply",
+              "--undo-file", os.path.join(store.node.directory, "undo"))
+    assert store.selected() == MANY
+
+
 def miss_a_delete(cluster, store, absent):
     """Returns a time before a delete, of which the member knows neither."""
     store.fill(JOBS)

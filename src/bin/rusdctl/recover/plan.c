@@ -31,6 +31,12 @@ selection_has(const RestoreRange *range, Bytes key)
 }
 
 bool
+plan_reverts(const Plan *plan)
+{
+	return !plan->is_undelete && (plan->overwrites || plan->deletes_new);
+}
+
+bool
 plan_matches(const Plan *plan, Bytes key)
 {
 	return plan->pattern == NULL || glob_matches(plan->pattern, key);

@@ -178,10 +178,11 @@ static void
 print_advice(const Plan *plan, bool will_apply)
 {
 	if (plan->approximate_changes > 0)
-		printf("Times are approximate: the plan includes the changes of revisions %" PRId64
-			   " to %" PRId64 ", which may lie just %s the given time.\n",
-			   plan->first_approximate, plan->last_approximate,
-			   plan->is_undelete ? "before" : "after");
+		printf("Times are approximate: the plan %s the changes of revisions %" PRId64 " to %" PRId64
+			   ", which may lie just %s the given time.\n",
+			   plan_reverts(plan) ? "excludes" : "includes", plan->first_approximate,
+			   plan->last_approximate,
+			   plan->is_undelete || plan_reverts(plan) ? "before" : "after");
 	if (plan->totals[ACTION_KEEP_CHANGED] > 0 && !plan->is_undo)
 		puts("Keys that have another value now are kept, unless you add --overwrite.");
 	if (plan->totals[ACTION_KEEP_NEW] > 0)

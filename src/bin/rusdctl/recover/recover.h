@@ -155,6 +155,8 @@ extern Bytes selection_name(const RestoreRange *range);
 extern bool selection_has(const RestoreRange *range, Bytes key);
 /* Does a key of the ranges match the pattern, if there is one? */
 extern bool plan_matches(const Plan *plan, Bytes key);
+/* Whether the plan returns existing keys to the state at one point. */
+extern bool plan_reverts(const Plan *plan);
 /* Merges two files in key order.  For an undo, `source` has two states per key. */
 extern void plan_build(Plan *plan, KeyFile *source, KeyFile *current);
 /* These iterate after keyfile_rewind(&plan->steps).  A step is valid until the next one. */

@@ -100,20 +100,21 @@ take_blurred(void *arg, const KeyChange *change)
 	Blur *blur = arg;
 
 	note_approximate(blur->plan, change->revision);
-	if (change->is_delete && key_exists(&change->previous))
+	if (change->is_delete && key_exists(&change->previous) && !plan_reverts(blur->plan))
 		keysort_add(blur->deleted, &change->previous);
 }
 
 /*
  * Under load, the revisions of a second share one time.  The state at that time then errs toward
- * including: it has their puts, and also the keys that they delete.
+ * including: it has their puts, and also the keys that they delete.  A plan that reverts changes
+ * takes the state before them instead, because they may be the very mistake.
  */
 static KeyFile
 read_blurred(Plan *plan, RevisionBounds bounds)
 {
 	Blur blur = {plan, keysort_begin()};
 	ChangeQuery query = query_for(plan, bounds.min);
-	KeyFile state = cluster_copy(plan, bounds.max, true), deleted, keys;
+	KeyFile state = cluster_copy(plan, plan->source_revision, true), deleted, keys;
 
 	query.until_revision = bounds.max;
 	query.wants_previous = true;
@@ -142,7 +143,7 @@ read_history(const Origin *origin, Plan *plan)
 				 "revision %" PRId64 " is a future revision: the cluster is at %" PRId64,
 				 origin->revision, plan->revision);
 	plan->source_cluster_id = plan->cluster_id;
-	plan->source_revision = bounds.max;
+	plan->source_revision = plan_reverts(plan) ? bounds.min : bounds.max;
 	return bounds.min < bounds.max ? read_blurred(plan, bounds)
 								   : cluster_copy(plan, bounds.max, true);
 }

@@ -79,6 +79,17 @@ def test_credentials_and_tls(ctl, program, authority):
             assert "sesame" not in done.stderr + str(pasted)
 
 
+@pytest.mark.parametrize("exported, given", [(None, "RUSDCTL"), ("RUSDCTL", "RUSDCTL"), (None, "ETCDCTL"), ("ETCDCTL", "ETCDCTL"), ("ETCDCTL", "RUSDCTL")])
+def test_variable_of_one_command(store, monkeypatch, exported, given):
+    if exported:
+        monkeypatch.setenv(exported + "_ENDPOINTS", "127.0.0.1:%d" % free_ports(1)[0])
+    put_all(store.client, MANY.items())
+    store.delete(b"jobs/", b"jobs0")
+    done = paste(store.ctl, "%s_ENDPOINTS=http://name:sesame@%s rusdctl history --all" % (given, store.node.endpoint))
+    assert all(store.node.endpoint in command and "sesame" not in command for command in commands(done))
+    follow(store.ctl, done, lambda: store.selected() == MANY)
+
+
 def work_without_times(store, count):
     for _ in range(count):
         store.client.put(b"jobs/done", b"")

@@ -2,8 +2,8 @@
  * advise.c
  *	  The rusdctl commands that rusdctl itself advises.
  *
- * Options from the environment are not repeated.  The next command has the same environment, and an
- * option that repeats an ETCDCTL_ variable is an error.
+ * A variable may have been set for one command only.  A command on a line of its own therefore repeats
+ * those that select the cluster, or it could reach another one.
  *
  * src/bin/rusdctl/advise.c
  */
@@ -15,10 +15,12 @@
 
 /* Linux accepts no longer argument. */
 #define COMMAND_BYTES_MAX (128 << 10)
-#define CONNECTION_OPTIONS                                                                         \
+#define CLUSTER_OPTIONS                                                                            \
 	"endpoints discovery-srv discovery-srv-name insecure-discovery cacert cert key "               \
-	"insecure-transport insecure-skip-tls-verify user password-file auth-jwt-token dial-timeout "  \
-	"command-timeout keepalive-time keepalive-timeout"
+	"insecure-transport insecure-skip-tls-verify"
+#define CONNECTION_OPTIONS                                                                         \
+	CLUSTER_OPTIONS " user password-file auth-jwt-token dial-timeout command-timeout "             \
+					"keepalive-time keepalive-timeout"
 
 static char buffer[COMMAND_BYTES_MAX];
 
@@ -101,6 +103,26 @@ add_options(ShellCommand *command, const Flag *flags, const char *kept, const ch
 	}
 }
 
+/*
+ * An option also works after "kubectl exec --", but it would conflict with an ETCDCTL_ variable.  So
+ * that needs an assignment before the command.
+ */
+static void
+add_variables(ShellCommand *command, bool as_assignments)
+{
+	for (const Flag *flag = global_flags; flag->name != NULL; flag++)
+	{
+		const char *name, *value = options_variable(flag->name, &name);
+
+		if (*value == '\0' || flag->count > 0 || !flag->given || !is_named(CLUSTER_OPTIONS, flag) ||
+			as_assignments != (getenv(ctl_printf("ETCD%s", name + strlen("RUSD"))) != NULL))
+			continue;
+		shell_add_text(command,
+					   as_assignments ? ctl_printf("%s=", name) : ctl_printf("--%s=", flag->name),
+					   strcmp(flag->name, "endpoints") == 0 ? without_userinfo(value) : value);
+	}
+}
+
 static bool
 is_prefix(const Selection *selection)
 {
@@ -139,8 +161,8 @@ selection_words(const Advised *advised, const char **option)
 	return words;
 }
 
-const char *
-advised_text(Advised advised)
+static const char *
+format_command(Advised advised, bool repeats_variables)
 {
 	const char *option = NULL;
 	List words = selection_words(&advised, &option);
@@ -150,11 +172,15 @@ advised_text(Advised advised)
 	command.is_for_log = advised.is_for_log;
 	for (size_t i = 0; i < words.count; i++)
 		resembles_option |= *(const char *) words.items[i] == '-';
+	if (repeats_variables)
+		add_variables(&command, true);
 	shell_add(&command, "%s %s", ctl.name, advised.command);
 	for (size_t i = 0; i < words.count && !resembles_option; i++)
 		shell_add_text(&command, "", words.items[i]);
 	if (option != NULL)
 		shell_add(&command, "%s", option);
+	if (repeats_variables)
+		add_variables(&command, false);
 	add_options(&command, global_flags, CONNECTION_OPTIONS, advised.omitted);
 	if (advised.flags != NULL)
 		add_options(&command, advised.flags, advised.kept, advised.omitted);
@@ -168,9 +194,15 @@ advised_text(Advised advised)
 }
 
 const char *
+advised_text(Advised advised)
+{
+	return format_command(advised, false);
+}
+
+const char *
 advised_line(Advised advised)
 {
-	return ctl_printf("\n    %s", advised_text(advised));
+	return ctl_printf("\n    %s", format_command(advised, true));
 }
 
 const char *

@@ -34,7 +34,7 @@ NULL keeps all. */
  * it prompts for a password, and has a placeholder for any other.
  */
 extern const char *advised_line(Advised advised);
-/* Returns the same command alone. */
+/* Returns the command for use within a sentence.  It repeats no environment variables. */
 extern const char *advised_text(Advised advised);
 /* Returns one quoted word for Advised.added.  `lead` is an option with its "=", or "". */
 extern const char *advised_word(const char *lead, const char *text);

@@ -223,6 +223,8 @@ def test_etcd_has_no_times(ctl, etcd):
         target = delete_one_by_one(store)
         store.refuses("give --deleted-after-revision", "--all", "--deleted-since=20m")
         store.refuses("give --to-revision", "--all", "--to-time=20m")
+        # A wrong put is not among the deletes.
+        store.refuses("rusdctl history --all --endpoints=%s\n" % node.endpoint, "--all", "--to-time=20m", "--overwrite")
         assert store.recover("jobs/", "--prefix", target)["stale_keys"] == 2
         store.recover("jobs/", "--prefix", "--deleted-after-revision=1", "--apply")
         assert store.content() == {**LAST, b"jobs/kept": b""}

@@ -104,7 +104,7 @@ advise_last_values(const Plan *plan, bool will_apply)
 }
 
 const char *
-advise_history(const Plan *plan, size_t range)
+advise_history(const Plan *plan, size_t range, bool deletes_only)
 {
 	Selection selection = plan_selections(plan)[range];
 
@@ -116,7 +116,7 @@ advise_history(const Plan *plan, size_t range)
 								  .selection_count = 1,
 								  .flags = recover_flags,
 								  .kept = SOURCE_OPTIONS,
-								  .added = "--deletes-only"});
+								  .added = deletes_only ? "--deletes-only" : NULL});
 }
 
 const char *

@@ -233,13 +233,13 @@ fail_empty(const Plan *plan, size_t index)
 		ctl_fail(EXIT_ERROR,
 				 "the source has no key %s that was deleted in that period: check the spelling, "
 				 "%sor begin earlier.  This lists its deletes:%s",
-				 which, is_key ? "add --prefix, " : "", advise_history(plan, index));
+				 which, is_key ? "add --prefix, " : "", advise_history(plan, index, true));
 	ctl_fail(EXIT_ERROR,
 			 "the source has no key %s at revision %" PRId64
 			 ": check the spelling, %sor choose a point before the delete.  This lists its "
 			 "deletes:%s",
 			 which, plan->source_revision, is_key ? "add --prefix, " : "",
-			 advise_history(plan, index));
+			 advise_history(plan, index, true));
 }
 
 /* Each range counts by itself, or --delete-new would empty a mistyped one among several. */

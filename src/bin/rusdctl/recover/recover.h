@@ -181,8 +181,8 @@ extern const char *advise_saved(const char *path, const Plan *saved);
 extern const char *advise_source(const Plan *plan, bool keeps_source, const char *added);
 /* Previews the last values of the keys that were deleted after the source's revision. */
 extern const char *advise_last_values(const Plan *plan, bool will_apply);
-/* Lists the source's deletes in one of the plan's ranges. */
-extern const char *advise_history(const Plan *plan, size_t range);
+/* Lists the source's changes in one of the plan's ranges. */
+extern const char *advise_history(const Plan *plan, size_t range, bool deletes_only);
 
 /* These return sentences that say what each command gives up, and the commands. */
 extern const char *advise_backups(const Plan *plan, bool offers_archive);

@@ -61,7 +61,7 @@ fail_without_times(const Plan *plan, const char *cause)
 {
 	ctl_fail(EXIT_ERROR, "%s: find the revision with this command, and give %s%s", cause,
 			 plan->is_undelete ? "--deleted-after-revision" : "--to-revision",
-			 advise_history(plan, 0));
+			 advise_history(plan, 0, !plan_reverts(plan)));
 }
 
 static RevisionBounds

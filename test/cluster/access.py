@@ -43,7 +43,7 @@ METHODS = {"%s/%s" % (service.split(".")[-1], method): ("/%s/%s" % (service, met
            for service, method, request in found_in(r'^RUSD_METHOD\(\w+,\s*"(.*?)",\s*"(\w+)",\s*\w+,\s*(\w+)', "include/api/rpc/methodlist.h")}
 ROUTES = found_in(r'^RUSD_PATH\("(.*?)",\s*\w+__(\w+),\s*"(\w+)"', "include/api/rpc/pathlist.h")
 PATHS = {*found_in(r'"(/[a-z][\w/]*)"', "backend/api/front/http.c", "backend/postmaster/responder.c", "include/replication/membership/probe.h"),
-         *map("/".join, found_in(r'\{"(/\w+)", "(\w+)", \.check', "backend/api/front/http.c"))}
+         *("/%s/%s" % check for check in found_in(r"^RUSD_CHECK\((\w+), (\w+)\)", "include/base/activity/checklist.h"))}
 TYPES = {name.replace(".", "").lower(): kind for name, kind in vectors.TYPES.items()}
 
 

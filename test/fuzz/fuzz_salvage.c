@@ -119,6 +119,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	free(journal.runs);
 	free(journal.terms);
 	free(journal.changes);
+	for (uint32_t i = 0; i < journal.voter_count; i++)
+		free(journal.voters[i].histories);
 	directory_close(&directory);
 	return 0;
 }

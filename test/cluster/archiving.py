@@ -309,10 +309,11 @@ def test_staged_files_deleted(program: str, ctl: str, lost: str) -> None:
         archive.wait_for_backup(node)
         put(node, b"a")
         archive.wait_for("a")
-        os.mkdir(outage)
 
         def waiting() -> list[str]:
             return sorted(glob.glob(staging + "/*.part"))
+        wait_until(lambda: not waiting(), "the archived part is no longer staged", every=0.1)
+        os.mkdir(outage)
         for count, key in enumerate([b"b", b"c"]):
             put(node, key)
             wait_until(lambda count=count: len(waiting()) > count, "a part waits", every=0.1)

@@ -598,10 +598,8 @@ begin_check_if_due(WitnessClient *client, uint64_t now_ns)
 	else if (client->check.step != CHECK_IDLE || now_ns < client->check_due_ns)
 		return;
 	witness_check_begin(&client->check, &configuration);
-	if (witness_is_learner(client))
-		(void) condition_raise(my_area, CONDITION_WITNESS_NOT_PROMOTED, CONDITION_NO_DETAIL);
-	else
-		(void) condition_clear(my_area, CONDITION_WITNESS_NOT_PROMOTED);
+	report_condition(client, CONDITION_WITNESS_NOT_PROMOTED, witness_is_learner(client),
+					 CONDITION_NO_DETAIL);
 }
 
 static void

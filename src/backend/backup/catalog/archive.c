@@ -581,6 +581,15 @@ check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *
 		(rival = revision_find_rival(catalog, current, source, archive->target.revision)) == NULL)
 		return RUSD_OK;
 	archive_show_histories(archive);
+	if (!revision_has_backup(catalog, rival, archive->target.revision))
+		return archive_fail(
+			archive, RUSD_INVALID, "",
+			"revision %" PRId64 " is ambiguous, because another history has reached it too, but "
+			"that one has no backup that is old enough: %s %s",
+			archive->target.revision,
+			archive->purpose == PURPOSE_UNATTENDED ? "to give up all other writes, run"
+												   : "add a directory to the archive's path:",
+			advise_history(ADVICE_BUFFER, archive, source));
 	return archive_fail(archive, RUSD_INVALID, "",
 						"revision %" PRId64
 						" is ambiguous, because another history has reached it too: %s %s or %s",

@@ -111,6 +111,8 @@ extern CatalogHistory *tokens_furthest(Catalog *catalog, CatalogHistory *history
 /* targetrevision.c.  Finds a directory that may have another state than `source`, or NULL. */
 extern CatalogHistory *revision_find_rival(Catalog *catalog, const CatalogHistory *current,
 										   CatalogHistory *source, int64_t revision);
+/* Whether a restore from this directory alone has a backup to begin with. */
+extern bool revision_has_backup(Catalog *catalog, const CatalogHistory *history, int64_t revision);
 
 /* partcursor.c.  `name` is a file of the history, or "". */
 extern Status archive_fail(Archive *archive, Status status, const char *name, const char *format,

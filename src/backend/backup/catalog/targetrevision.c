@@ -81,6 +81,20 @@ may_have_reached(Catalog *catalog, const CatalogHistory *history, int64_t revisi
 			revision >= reader.highest_revision - (int64_t) history->end.index);
 }
 
+bool
+revision_has_backup(Catalog *catalog, const CatalogHistory *history, int64_t revision)
+{
+	Archive reader = {.catalog = catalog};
+	bool has_backup = false;
+
+	if (archive_enter(&reader, history->name) == RUSD_OK)
+		for (uint32_t i = 0; i < reader.listed.count && !has_backup; i++)
+			has_backup = reader.listed.files[i].is_backup &&
+						 archive_peek_revision(&reader, &reader.listed.files[i]) <= revision;
+	archive_close(&reader);
+	return has_backup;
+}
+
 static bool
 differs_at(Catalog *catalog, CatalogHistory *source, CatalogHistory *other, int64_t revision)
 {
@@ -100,6 +114,8 @@ CatalogHistory *
 revision_find_rival(Catalog *catalog, const CatalogHistory *current, CatalogHistory *source,
 					int64_t revision)
 {
+	CatalogHistory *rival = NULL;
+
 	/* The replay will fail.  For the current history, the other one may be what was meant. */
 	if (source->id != current->id && !may_have_reached(catalog, source, revision))
 		return NULL;
@@ -112,7 +128,11 @@ revision_find_rival(Catalog *catalog, const CatalogHistory *current, CatalogHist
 			catalog_measure(catalog, other)->has_files &&
 			may_have_reached(catalog, other, revision) &&
 			differs_at(catalog, source, other, revision))
-			return other;
+		{
+			if (revision_has_backup(catalog, other, revision))
+				return other;
+			rival = other;
+		}
 	}
-	return NULL;
+	return rival;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "admin.pb-c.h"
+#include "advise.h"
 #include "ctl.h"
 
 /* Totals, until compute_rates() converts them to rates per second. */
@@ -462,7 +463,8 @@ end_by_ids(int argc, char **argv, const RpcMethod *method, const char *done)
 	bool has_failed = false;
 
 	if (ids == 0)
-		ctl_fail(EXIT_BAD_ARGS, "no ID given: rusdctl activity shows the IDs");
+		ctl_fail(EXIT_BAD_ARGS, "no ID given: `%s` shows the IDs",
+				 advised_text((Advised){"activity"}));
 	members = all_members(&count);
 	requests = ctl_alloc(ids * sizeof(*requests));
 	reasons = ctl_alloc(ids * sizeof(*reasons));

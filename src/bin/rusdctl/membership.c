@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "base/utils/advice.h"
 #include "bootstrap/datadir/datadir.h"
 #include "ctl.h"
@@ -188,6 +189,7 @@ member_call_and_warn(const RpcMethod *method, const ProtobufCMessage *request, u
 	void *reply = ctl_call(method, request);
 	DeclaredList *list = ctl_alloc(sizeof(*list));
 	char error[DECLARED_ERROR_BYTES];
+	const char *text, *command;
 	int index;
 
 	if (declared == NULL)
@@ -196,10 +198,12 @@ member_call_and_warn(const RpcMethod *method, const ProtobufCMessage *request, u
 		!declared_parse(declared->list, list, error) ||
 		(index = find_declared(list, members, id)) == DECLARED_NONE)
 		return reply;
+	text = declared_with_urls(list, index, urls, url_count, ctl_alloc(DECLARED_BYTES));
+	command = advised_line((Advised){"member declare", .added = advised_word("", text)});
 	if (method == &member_remove_method)
-		ctl_complain("Warning: " ADVICE_STILL_DECLARED);
+		ctl_complain("Warning: " ADVICE_STILL_DECLARED ":%s", command);
 	else if (!declared_has_urls(list, index, urls, url_count))
-		ctl_complain("Warning: " ADVICE_DECLARED_ELSEWHERE);
+		ctl_complain("Warning: " ADVICE_DECLARED_ELSEWHERE ":%s", command);
 	return reply;
 }
 

@@ -202,8 +202,8 @@ data_check_stopped(const char *directory)
 {
 	if (data_is_in_use(directory))
 		ctl_fail(EXIT_ERROR,
-				 "%s is in use: stop the member, or use commands that work while it runs: rusdctl "
-				 "snapshot save, defrag, endpoint hashkv",
+				 "%s is in use: stop the member, or use commands that work while it runs: "
+				 "`rusdctl snapshot save NEW_FILE`, `rusdctl defrag` or `rusdctl endpoint hashkv`",
 				 directory);
 }
 

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "advise.h"
 #include "base/port/fork.h"
 #include "ctl.h"
 #include "rehearse.h"
@@ -203,8 +204,8 @@ report_lag(const Archive *archive, int64_t due)
 	if (archive->revision < due)
 		ctl_fail(EXIT_ERROR,
 				 "%s, and revision %" PRId64
-				 " is overdue: check rusdctl endpoint status and the members' archive flags",
-				 lag, due);
+				 " is overdue: check `%s` and the members' archive flags",
+				 lag, due, advised_text((Advised){"endpoint status --cluster"}));
 	if (live.is_wait_given)
 		ctl_fail(EXIT_INCONCLUSIVE, "%s: %s", lag, advice);
 	ctl_complain("Warning: %s: to test the later writes too, %s", lag, advice);

@@ -373,7 +373,7 @@ all_decisions_are_safe_and_lead_to_a_start(void **state)
 			fail_msg("reason %d is never given", i);
 }
 
-/* A program's name begins a command in backquotes, and no placeholder for a command is left. */
+/* Each command is in backquotes and clears a variable that would conflict.  No placeholder is left. */
 static void
 assert_has_advice(const char *text, const char *pattern)
 {
@@ -382,7 +382,13 @@ assert_has_advice(const char *text, const char *pattern)
 	assert_non_null(strstr(text, last != NULL ? last + 1 : pattern));
 	assert_null(strstr(text, "`<"));
 	for (const char *at = text; (at = strstr(at, "rusdctl ")) != NULL; at++)
-		assert_int_equal(at[-1], '`');
+	{
+		const char *endpoints = strstr(at, "--endpoints");
+		const char *lead =
+			endpoints != NULL && endpoints < strchr(at, '`') ? "`ETCDCTL_ENDPOINTS= " : "`";
+
+		assert_memory_equal(at - strlen(lead), lead, strlen(lead));
+	}
 }
 
 static void

@@ -289,6 +289,7 @@ typedef struct MemberChange
 	uint8_t *payload; /* the proposal: an EntryHeader, an EntryMember, a name and URLs */
 	size_t length;
 	const char *warning; /* logged on success if the reconciler will reverse the change, or NULL */
+	char command[ADVICE_BYTES]; /* prevents that */
 } MemberChange;
 
 typedef struct MemberList
@@ -386,7 +387,8 @@ static void
 log_reversal(MemberChange *change)
 {
 	if (change->warning != NULL)
-		log_warn(change->warning, LOG_ID("member-id", change->entry.member_id));
+		log_warn(change->warning, LOG_TEXT("declare-command", change->command),
+				 LOG_ID("member-id", change->entry.member_id));
 	change->warning = NULL;
 }
 
@@ -479,6 +481,11 @@ find_reversal(RpcCall *call, const Snapshot *snapshot, MemberChange *change)
 		else if (!declared_has_urls(&roster->list, member->declared, change->urls,
 									entry->peer_url_count))
 			change->warning = ADVICE_DECLARED_ELSEWHERE;
+		(void) snprintf(
+			change->command, sizeof(change->command), "%s",
+			advice_online(ADVICE_BUFFER, "member declare",
+						  declared_with_urls(&roster->list, member->declared, change->urls,
+											 entry->peer_url_count, (char[DECLARED_BYTES]){0})));
 	}
 	return status;
 }

@@ -15,6 +15,7 @@
 #include "base/ipc/control.h"
 #include "base/ipc/link.h"
 #include "base/ipc/root.h"
+#include "base/utils/advice.h"
 
 #define FAILED_PRECONDITION 9 /* gRPC status code */
 
@@ -89,16 +90,21 @@ raise_replied(RpcCall *call, const Reply *reply)
 Status
 admin_finish_upgrade(RpcCall *call)
 {
+	static char refusal[ADVICE_BYTES + 256];
 	uint64_t missing[CONFIG_MEMBERS_MAX];
 
 	if (rpc_control(call->rpc)->role != ROLE_LEADER)
 		return RUSD_NOT_LEADER;
 	if (find_missing(call->rpc, missing) > 0)
-		return call_answer_failure(
-			call, FAILED_PRECONDITION,
+	{
+		(void) snprintf(
+			refusal, sizeof(refusal),
 			"not all members are connected and run the new version, so the cluster keeps serving "
-			"at its current feature level: "
-			"start or upgrade the members that rusdctl endpoint status names, then retry");
+			"at its current feature level: start or upgrade the members that `%s` names, then "
+			"retry",
+			advice_online(ADVICE_BUFFER, "endpoint status", NULL));
+		return call_answer_failure(call, FAILED_PRECONDITION, refusal);
+	}
 	call->on_reply = raise_replied;
 	return ask(call, QUESTION_RAISE_LEVEL, 0);
 }

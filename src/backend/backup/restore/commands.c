@@ -259,7 +259,8 @@ report_restored(const char *path, const ControlRecord *control)
 			 LOG_ID("cluster-id", control->cluster_id), LOG_ID("member-id", control->member_id),
 			 LOG_INTEGER("revision", control->root.revision), LOG_UNSIGNED("size-bytes", bytes));
 	if ((control->root.alarms & (ROOT_ALARM_NOSPACE | ROOT_ALARM_CORRUPT)) != 0)
-		log_warn("the restored data has an active alarm: see rusdctl alarm list");
+		log_warn("the restored data has an active alarm: see rusdctl alarm list",
+				 LOG_TEXT("list-command", RUSDCTL_ONLINE " alarm list --endpoints=ENDPOINT"));
 	if (bytes > config_quota())
 		log_warn("the restored data exceeds the default quota: start all members with a "
 				 "--quota-backend-bytes above its size, or they will refuse writes",

@@ -26,14 +26,20 @@ advice_init(const Config *settings)
 		working_directory[0] = '\0';
 }
 
-ShellCommand
-advice_begin(char buffer[ADVICE_BYTES], const char *words)
+static ShellCommand
+advice_begin_with(char buffer[ADVICE_BYTES], const char *program, const char *words)
 {
 	ShellCommand command = shell_command(buffer, ADVICE_BYTES);
 
 	command.is_for_log = true;
-	shell_add(&command, "rusdctl %s", words);
+	shell_add(&command, "%s %s", program, words);
 	return command;
+}
+
+ShellCommand
+advice_begin(char buffer[ADVICE_BYTES], const char *words)
+{
+	return advice_begin_with(buffer, "rusdctl", words);
 }
 
 static void
@@ -108,7 +114,7 @@ advice_offline(char buffer[ADVICE_BYTES], const char *words)
 const char *
 advice_online(char buffer[ADVICE_BYTES], const char *words, const char *argument)
 {
-	ShellCommand command = advice_begin(buffer, words);
+	ShellCommand command = advice_begin_with(buffer, RUSDCTL_ONLINE, words);
 
 	if (argument != NULL)
 		shell_add_text(&command, "", argument);
@@ -128,10 +134,26 @@ advice_for_member(char buffer[ADVICE_BYTES], const char *words, uint64_t id)
 const char *
 advice_update(char buffer[ADVICE_BYTES], uint64_t id, const char *peer_urls)
 {
-	ShellCommand command = advice_begin(buffer, "member update");
+	ShellCommand command = advice_begin_with(buffer, RUSDCTL_ONLINE, "member update");
 
 	shell_add(&command, "%" PRIx64, id);
 	shell_add_text(&command, "--peer-urls=", peer_urls);
+	shell_add_text(&command, "--endpoints=", SETTING(advertise_client_urls, "ENDPOINT"));
+	return shell_text(&command);
+}
+
+const char *
+advice_add_peer(char buffer[ADVICE_BYTES], const char *name, char *const *urls, uint32_t url_count)
+{
+	ShellCommand command = advice_begin_with(buffer, RUSDCTL_ONLINE, "member add");
+	char list[ADVICE_BYTES] = "PEER_URLS"; /* if it is cut off, the command does not fit either */
+	size_t used = 0;
+
+	shell_add_text(&command, "", name != NULL && *name != '\0' ? name : "NAME");
+	for (uint32_t i = 0; i < url_count && used < sizeof(list); i++)
+		used +=
+			(size_t) snprintf(list + used, sizeof(list) - used, "%s%s", i > 0 ? "," : "", urls[i]);
+	shell_add_text(&command, "--peer-urls=", list);
 	shell_add_text(&command, "--endpoints=", SETTING(advertise_client_urls, "ENDPOINT"));
 	return shell_text(&command);
 }
@@ -176,6 +198,14 @@ advice_restore(char buffer[ADVICE_BYTES], const char *file)
 }
 
 const char *
+advice_restore_elsewhere(char buffer[ADVICE_BYTES])
+{
+	ShellCommand command = advice_begin(buffer, "snapshot restore SNAPSHOT --data-dir=NEW_DIR");
+
+	return advice_with_membership(&command);
+}
+
+const char *
 advice_choose(char buffer[ADVICE_BYTES], const char *program, const char *remote,
 			  const char *directory)
 {
@@ -189,7 +219,7 @@ advice_choose(char buffer[ADVICE_BYTES], const char *program, const char *remote
 const char *
 advice_remove_self(char buffer[ADVICE_BYTES], uint64_t id)
 {
-	ShellCommand command = advice_begin(buffer, "member remove");
+	ShellCommand command = advice_begin_with(buffer, RUSDCTL_ONLINE, "member remove");
 
 	if (id != 0)
 		shell_add(&command, "%" PRIx64, id);
@@ -202,7 +232,7 @@ advice_remove_self(char buffer[ADVICE_BYTES], uint64_t id)
 const char *
 advice_add_self(char buffer[ADVICE_BYTES])
 {
-	ShellCommand command = advice_begin(buffer, "member add");
+	ShellCommand command = advice_begin_with(buffer, RUSDCTL_ONLINE, "member add");
 
 	shell_add_text(&command, "", SETTING(name, "NAME"));
 	shell_add_text(&command, "--peer-urls=", SETTING(initial_advertise_peer_urls, "PEER_URLS"));

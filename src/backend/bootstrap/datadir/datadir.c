@@ -304,6 +304,7 @@ warn_about_data(int folder, const char *path)
 		faccessat(folder, MEMBER_FOLDER "/" SNAPDB_FILE, F_OK, 0) == 0)
 		log_warn("ignoring an etcd database in the data directory: to restore a backup, use "
 				 "rusdctl snapshot restore and a new directory",
+				 LOG_TEXT("restore-command", advice_restore_elsewhere(ADVICE_BUFFER)),
 				 LOG_TEXT("path", path));
 	if (danger != NULL)
 		log_warn(danger, LOG_TEXT("path", path));

@@ -117,8 +117,8 @@ lineage_file_save(FileOps *fs, Lineage lineage)
 	if (file >= 0)
 		fs->close(fs, file);
 	if (result < 0)
-		log_warn("could not save what this history replaces: an archive may need rusdctl snapshot "
-				 "choose",
+		log_warn("could not save what this history replaces: if the archive then needs a choice "
+				 "between histories, a later message has the commands",
 				 LOG_TEXT("file", LINEAGE_PATH), LOG_ERRNO(result));
 	return result >= 0;
 }

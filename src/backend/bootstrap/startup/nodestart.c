@@ -191,7 +191,7 @@ look_at_disk(NodeStart *start)
 		return node_start_fail(start, RUSD_DAMAGED,
 							   "found a control record but no WAL: check that --wal-dir is "
 							   "mounted; if the WAL is lost, replace this member: " REPLACE_FORMAT,
-							   REPLACE_ARGUMENTS(0));
+							   REPLACE_ARGUMENTS(start->control.member_id));
 	/* wal_recover() reports any other error, with the name of the file. */
 	start->has_log = status != RUSD_NOT_FOUND || start->has_control;
 	if (!start->has_control || start->without_store)
@@ -216,6 +216,8 @@ node_start_recover(NodeStart *start)
 		log_warn("no checkpoint found: replaying the whole WAL, which may take a long time");
 	if (start->has_control || start->without_store)
 	{
+		/* For the advice.  A corrupt WAL may have another member's ID. */
+		found->member_id = control->member_id;
 		found->applied_index = control->root.applied_index;
 		found->applied_term = control->root.applied_term;
 		found->applied_configuration = control->configuration;
@@ -230,7 +232,7 @@ node_start_recover(NodeStart *start)
 		(void) snprintf(found->corruption, sizeof(found->corruption), "all segments are missing");
 		return node_start_fail(start, RUSD_DAMAGED,
 							   "could not recover the WAL: %s; " WAL_CORRUPT_FORMAT,
-							   found->corruption, WAL_CORRUPT_ARGUMENTS);
+							   found->corruption, WAL_CORRUPT_ARGUMENTS(start->control.member_id));
 	}
 	if (status != RUSD_OK)
 		return node_start_fail(start, status, "could not recover the WAL: %s", detail);

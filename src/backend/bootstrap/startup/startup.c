@@ -411,7 +411,7 @@ check_data(Shm *shm, char *message, size_t message_size)
 	{
 		snprintf(message, message_size,
 				 "%" PRIx64 " found data inconsistency with peers: member %" PRIx64
-				 " has different data; run `rusdctl endpoint hashkv --cluster "
+				 " has different data; run `" RUSDCTL_ONLINE " endpoint hashkv --cluster "
 				 "--endpoints=OTHER_MEMBER` and replace the "
 				 "member that differs from the majority; if that is this one, " REPLACE_FORMAT,
 				 shm->recovered->member_id, other, REPLACE_ARGUMENTS(shm->recovered->member_id));

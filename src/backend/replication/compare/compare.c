@@ -502,6 +502,26 @@ compare_is_wanted(void)
 	return config.corrupt_check_time > 0 || config_gate("CompactHashCheck");
 }
 
+static void
+report_minority(Compare *compare, uint64_t id, int64_t revision, const char *alarm)
+{
+	StoreMember peer;
+	bool is_read = next_member(&compare->access, id - 1, &peer) == RUSD_OK;
+	bool is_known = is_read && peer.id == id;
+
+	/* After its removal, this member could not serve the command that adds it again. */
+	if (id == compare->access.shm->recovered->member_id)
+		log_error(DIFFERS, LOG_ID("member-id", id), LOG_INTEGER("revision", revision),
+				  LOG_TEXT("alarm", alarm), LOG_REPLACE(id));
+	else
+		log_error(DIFFERS, LOG_ID("member-id", id), LOG_INTEGER("revision", revision),
+				  LOG_TEXT("alarm", alarm),
+				  LOG_REPLACE_PEER(id, is_known ? peer.name : NULL, peer.peer_urls,
+								   is_known ? peer.peer_url_count : 0));
+	if (is_read)
+		store_member_free(&peer);
+}
+
 /*
  * Raises the CORRUPT alarm and logs `message`.  `member_id` and RUSD_AGAIN are as for
  * propose_alarm().
@@ -510,17 +530,15 @@ static Status
 raise_corrupt_alarm(Compare *compare, uint64_t member_id, int64_t revision, bool has_majority)
 {
 	Status status = propose_alarm(&compare->writer, &compare->access, ALARM_ACTIVATE, member_id);
+	const char *alarm = status == RUSD_OK ? "raised" : status_text(status);
 
 	if (status == RUSD_AGAIN)
 		return status;
 	if (has_majority)
-		log_error(DIFFERS, LOG_ID("member-id", member_id), LOG_INTEGER("revision", revision),
-				  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)),
-				  LOG_REPLACE_PEER(member_id));
+		report_minority(compare, member_id, revision, alarm);
 	else
 		log_error(DIFFERS_FROM_LEADER, LOG_ID("member-id", member_id),
-				  LOG_INTEGER("revision", revision),
-				  LOG_TEXT("alarm", status == RUSD_OK ? "raised" : status_text(status)));
+				  LOG_INTEGER("revision", revision), LOG_TEXT("alarm", alarm));
 	return status;
 }
 

@@ -306,8 +306,9 @@ report_lost_log(const Raft *raft, uint64_t member)
 				 LOG_UNSIGNED("term", raft->hard_state.term));
 	else
 		log_error("a member has lost entries that it had acknowledged: " ADVICE_REPLACE,
-				  LOG_REPLACE_PEER(member), LOG_ID("local-member-id", raft->member_id),
-				  LOG_ID("remote-peer-id", member), LOG_UNSIGNED("term", raft->hard_state.term));
+				  LOG_REPLACE_PEER(member, NULL, NULL, 0),
+				  LOG_ID("local-member-id", raft->member_id), LOG_ID("remote-peer-id", member),
+				  LOG_UNSIGNED("term", raft->hard_state.term));
 }
 
 static void

@@ -406,7 +406,7 @@ wal_recover(FileOps *fs, NodeRecovered *result, char *message, size_t message_si
 						status == RUSD_IO ? "I/O error while reading; check the disk"
 										  : fault->text);
 		(void) snprintf(message, message_size, "%s; " WAL_CORRUPT_FORMAT, result->corruption,
-						WAL_CORRUPT_ARGUMENTS);
+						WAL_CORRUPT_ARGUMENTS(result->member_id));
 		if (status == RUSD_DAMAGED && !is_repairable(result, fault->kind))
 			result->corruption[0] = '\0';
 	}

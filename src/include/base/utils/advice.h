@@ -25,15 +25,18 @@
 /* On another member. */
 #define SET_ASIDE_THERE "rusdctl set-aside --data-dir=DATA_DIR"
 
-/* Warnings about changes that the reconciler will reverse. */
+/* Begins a command with --endpoints, which conflicts with that variable as it does in etcdctl. */
+#define RUSDCTL_ONLINE "ETCDCTL_ENDPOINTS= rusdctl"
+
+/* Warnings about changes that the reconciler will reverse.  "member declare" follows them. */
 #define ADVICE_STILL_DECLARED                                                                      \
 	"the removed member is still in the declared list, and rejoins if it runs with "               \
-	"--initial-cluster-state=auto: to keep it out, run `rusdctl member declare MEMBERS` with a "   \
-	"list that omits it, or delete it from the --members-file of all members"
+	"--initial-cluster-state=auto: to keep it out, delete it from the --members-file of all "      \
+	"members, or declare a list without it"
 #define ADVICE_DECLARED_ELSEWHERE                                                                  \
 	"the declared list has other peer URLs for the updated member, and the leader restores "       \
-	"them if it responds there: to move it, change them with `rusdctl member declare MEMBERS`, "   \
-	"or in the --members-file of all members"
+	"them if it responds there: to move it, change them in the --members-file of all members, "    \
+	"or declare the new ones"
 
 struct Config;
 
@@ -58,8 +61,13 @@ extern const char *advice_online(char buffer[ADVICE_BYTES], const char *words,
 /* The same, with a member ID among the words. */
 extern const char *advice_for_member(char buffer[ADVICE_BYTES], const char *words, uint64_t id);
 extern const char *advice_update(char buffer[ADVICE_BYTES], uint64_t id, const char *peer_urls);
+/* Adds another member again.  `name` is NULL if that member is unknown. */
+extern const char *advice_add_peer(char buffer[ADVICE_BYTES], const char *name, char *const *urls,
+								   uint32_t url_count);
 /* Restores this member from a snapshot file, or from its archive if `file` is NULL. */
 extern const char *advice_restore(char buffer[ADVICE_BYTES], const char *file);
+/* Restores a snapshot next to the data that this member has. */
+extern const char *advice_restore_elsewhere(char buffer[ADVICE_BYTES]);
 /* Copies this member from etcd's directory into a new one. */
 extern const char *advice_import(char buffer[ADVICE_BYTES], const char *from);
 /* Makes a directory the current history of an archive. */
@@ -76,10 +84,10 @@ extern const char *advice_add_self(char buffer[ADVICE_BYTES]);
 #define LOG_REPLACE(id)                                                                            \
 	LOG_TEXT("remove-command", advice_remove_self(ADVICE_BUFFER, id)), LOG_OFFLINE("set-aside"),   \
 		LOG_TEXT("add-command", advice_add_self(ADVICE_BUFFER))
-#define LOG_REPLACE_PEER(id)                                                                       \
+#define LOG_REPLACE_PEER(id, name, urls, url_count)                                                \
 	LOG_TEXT("remove-command", advice_for_member(ADVICE_BUFFER, "member remove", id)),             \
 		LOG_TEXT("set-aside-command", SET_ASIDE_THERE),                                            \
-		LOG_ONLINE("add", "member add NAME --peer-urls=PEER_URLS")
+		LOG_TEXT("add-command", advice_add_peer(ADVICE_BUFFER, name, urls, url_count))
 
 /* ADVICE_REPLACE in a printf format, and its arguments. */
 #define REPLACE_FORMAT                                                                             \

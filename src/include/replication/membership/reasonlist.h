@@ -27,16 +27,16 @@ START_REASON(OTHER_HISTORY, "other-history", BLOCK, "This removed member has dat
 	"see doc/disaster-recovery.md to keep them; to make this member join, " SET_ASIDE_HERE)
 START_REASON(TWO_HISTORIES, "two-histories", BLOCK, "A listed member or a second leader has another history",
 	"two clusters with different histories are reachable, and this member joins neither: <detail>",
-	"compare the members with `rusdctl endpoint status --endpoints=MEMBERS -w table`, and stop the members of the unwanted cluster")
+	"compare the members with `ETCDCTL_ENDPOINTS= rusdctl endpoint status --endpoints=MEMBERS`, and stop the members of the unwanted cluster")
 START_REASON(INVITED, "invited", JOIN, "The leader has added this member's candidate ID", "joining cluster <detail>", "")
 START_REASON(BEING_ADDED, "being-added", WAIT, "The leader calls, but has not added it yet",
 	"the leader of cluster <detail> adds this member once a majority of the voters is up to date", "")
 START_REASON(NOT_REPLACED, "not-replaced", BLOCK, "No leader calls, and a member has run at this URL",
 	HAS_NO_DATA "but the cluster has it as member <detail>, and the leader has not offered to replace it",
-	CHECK_VOLUME "; if it is lost, and this member is not declared or an upgrade is not finalized, run `rusdctl member remove <detail> --endpoints=OTHER_MEMBER`, then add it again with `<member add>`")
+	CHECK_VOLUME "; if it is lost, and this member is not declared or an upgrade is not finalized, run `ETCDCTL_ENDPOINTS= rusdctl member remove <detail> --endpoints=OTHER_MEMBER`, then add it again with `<member add>`")
 START_REASON(ADDED, "added", JOIN, "`member add` has left an unused ID for this URL", "joining as member <detail>", "")
 START_REASON(NOT_CALLED, "not-called", BLOCK, "A listed member has a leader that does not call",
-	"<member> belongs to a running cluster, whose leader has not contacted this member", "check that it is declared (`rusdctl member declare --endpoints=OTHER_MEMBER` shows the list) and reachable")
+	"<member> belongs to a running cluster, whose leader has not contacted this member", "check that it is declared (`ETCDCTL_ENDPOINTS= rusdctl member declare --endpoints=OTHER_MEMBER` shows the list) and reachable")
 
 START_SECTION("The listed members, with `auto`")
 START_REASON(COMPARING, "comparing", WAIT, "A member has data, and the archive is being read",
@@ -66,7 +66,7 @@ START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a resto
 
 START_SECTION("The listed members, with `new`")
 START_REASON(RAN_BEFORE, "ran-before", REFUSE, "The cluster knows that this member has run",
-	"member <detail> has already been bootstrapped, but its data is missing", "mount its volume, or remove and re-add the member with `rusdctl member remove <detail> --endpoints=OTHER_MEMBER` and `<member add>`")
+	"member <detail> has already been bootstrapped, but its data is missing", "mount its volume, or remove and re-add the member with `ETCDCTL_ENDPOINTS= rusdctl member remove <detail> --endpoints=OTHER_MEMBER` and `<member add>`")
 START_REASON(LATE_FOUNDER, "late-founder", BOOTSTRAP, "The cluster runs and expects this member, or half of it calls and `--allow-bootstrap` is true", "the other initial members have started", "")
 START_REASON(PEER_HAS_DATA, "peer-has-data", REFUSE, "A member has other data, and the same token", HAS_NO_DATA "but <member> has the data of an earlier cluster",
 	CHECK_VOLUME ", or restore the same backup here, or join that cluster with `<member add>` and --initial-cluster-state=existing" OR_BOOTSTRAP)

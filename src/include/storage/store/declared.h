@@ -59,6 +59,12 @@ extern int declared_find_url(const DeclaredList *list, const char *url);
 extern int declared_find_name(const DeclaredList *list, const char *name);
 /* Are these exactly the URLs of the declared member with this index? */
 extern bool declared_has_urls(const DeclaredList *list, int index, char *const *urls, size_t count);
+/*
+ * For advice: returns the list in which that member has these URLs.  Without any, it is left out.
+ * Returns a placeholder if the result is empty or too long.
+ */
+extern const char *declared_with_urls(const DeclaredList *list, int index, char *const *urls,
+									  size_t count, char text[DECLARED_BYTES]);
 
 /* A checksum for comparing lists.  It is never 0. */
 extern uint64_t declared_digest(const DeclaredList *list);

@@ -18,9 +18,9 @@
 #define WAL_CORRUPT_FORMAT                                                                         \
 	"run `%s` and `%s` on this member, or, if a quorum of other members is "                       \
 	"intact, " REPLACE_FORMAT
-#define WAL_CORRUPT_ARGUMENTS                                                                      \
+#define WAL_CORRUPT_ARGUMENTS(id)                                                                  \
 	advice_offline(ADVICE_BUFFER, "verify"), advice_offline(ADVICE_BUFFER, "salvage NEW_FILE"),    \
-		REPLACE_ARGUMENTS(0)
+		REPLACE_ARGUMENTS(id)
 
 /* The startup process writes this before any other process is forked.  All processes read it. */
 typedef struct NodeRecovered

@@ -54,6 +54,25 @@ declared_has_urls(const DeclaredList *list, int index, char *const *urls, size_t
 	return count == list->members[index].url_count;
 }
 
+const char *
+declared_with_urls(const DeclaredList *list, int index, char *const *urls, size_t count,
+				   char text[DECLARED_BYTES])
+{
+	size_t used = 0;
+
+	for (int i = 0; i < (int) list->count; i++)
+	{
+		const DeclaredMember *member = &list->members[i];
+
+		for (size_t k = 0; k < (i == index ? count : member->url_count) && used < DECLARED_BYTES;
+			 k++)
+			used += (size_t) snprintf(text + used, DECLARED_BYTES - used, "%s%s=%s",
+									  used > 0 ? "," : "", member->name,
+									  i == index ? urls[k] : member->urls[k]);
+	}
+	return used > 0 && used < DECLARED_BYTES ? text : "MEMBERS";
+}
+
 int
 declared_find_name(const DeclaredList *list, const char *name)
 {

@@ -19,6 +19,7 @@ import pytest
 from archive_reading import FAST, top  # noqa: F401
 from auto import AUTO
 from node import SLOW_DISK, Client, Node, free_ports, wait_until
+from paste import obey, quoted
 from restoring import number, put, restore
 from upgrade import LAST, released
 
@@ -169,6 +170,7 @@ def test_reads_little_of_a_large_archive(program, top):  # noqa: F811
     counts = [int(word[8:]) for word in log.read_text().split() if word.startswith("--count=")]
     assert 0 < sum(counts) < backup.stat().st_size / 2 and "copy" not in log.read_text().split()
     assert listing(program, archive, "--verify-wal")["histories"] == [history | {"walVerified": True}]
+    assert "not all WAL parts" not in obey(program, quoted(run(program, "list", archive).stdout, "snapshot list --verify-wal"), top)
     parts[2].write_bytes(bytes(parts[2].stat().st_size))
     assert revisions(listing(program, archive, "--verify-wal", status=7)["histories"][0]) == [(15, 17, True)]
     os.truncate(parts[2], 0)

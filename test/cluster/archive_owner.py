@@ -18,6 +18,7 @@ from archiving import keys_of, put, reports
 from auto import waits
 from disk_full import tmpfs
 from node import PATIENCE, Client, Node, wait_until
+from paste import obey, quoted
 from recovery import RESTORE, content, started
 
 pytestmark = pytest.mark.slow
@@ -99,6 +100,11 @@ def test_target_in_abandoned_entries(site):
     archived(pods.seed, revision + 1)
     ended = pods.offline("rehearse", "--to-revision=%d" % revision)
     assert ended.returncode != 0 and "refused-" in ended.stderr
+    # The chosen branch begins with a later backup, so its directory is no alternative.
+    next(pods.histories()[0].glob("refused-*")).unlink()
+    advice = pods.offline("rehearse", "--to-revision=%d" % revision).stderr
+    assert "is ambiguous" in advice and advice.count("`rusdctl ") == 1
+    obey(pods.program, quoted(advice, "snapshot rehearse"), pods.top, TMPDIR=str(pods.top / "scratch"))
 
 
 @pytest.mark.parametrize("count, has_backup", [(1, False), (2, True)])

@@ -20,6 +20,7 @@ from cluster import Cluster, Member
 from crc import crc32c
 from membership import Joiner, add, url
 from node import PATIENCE, Client, check, error_of, noise, wait_until
+from paste import paste, quoted
 
 pytestmark = pytest.mark.slow
 
@@ -271,6 +272,8 @@ def test_the_start_fails(program: str) -> None:
         status = member.wait()
         check(status == 1, "it ended with %s" % status)
         member.tells("%x found data inconsistency with peers" % number, "the log does not say why")
+        hashes = paste(program + "ctl", quoted("".join(member.log()), "endpoint hashkv").replace("OTHER_MEMBER", cluster.members["m0"].endpoint), cluster.directory)
+        check([len(set(column)) for column in zip(*(line.split(", ")[:2] for line in hashes.stdout.splitlines()))] == [2, 1], "the others agree: %s" % hashes)
         spoil(member, SPOILT, SOUND)
         member.start()
         member.tells("initial corruption checking passed; no corruption", "it was not compared")

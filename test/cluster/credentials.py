@@ -17,6 +17,7 @@ from cluster import Cluster
 from links import INFO, all_links, incoming, tls_flags, wait_condition
 from membersfile import without
 from node import PATIENCE, Tls, alive, wait_until
+from paste import logged, obey, obey_rusdctl
 from procedures import steps
 from revocation import moving
 from s3setup import Shell
@@ -210,6 +211,11 @@ def test_reversed_commands_warn(options):
             assert "rusdctl member declare" in text and "--members-file" in text
             endpoint.tells("still in the declared list", "the server log warns too")
             wait_until(lambda old=old: pods.voters().get(last.name, old) != old, "the member is back", every=0.2)
-        assert "other peer URLs" in warning(first, "update", last.name, url % (9, last.peer))
-        first.tells("other peer URLs", "the server log warns too")
+        moved = warning(first, "update", last.name, url % (9, last.peer))
+        assert "other peer URLs" in moved
+        obey_rusdctl(pods.program, moved.splitlines()[-1], pods.directory)
+        assert "m2=http://127.0.0.9:" in pods.must("member", "declare")
+        assert logged(first, "declare-command", "other peer URLs").split()[4] == moved.split()[-1]
+        obey(pods.program, logged(first, "declare-command", "still in the declared list"), pods.directory)
+        assert [name + "=" in pods.ctl("member", "declare", at=[first]).stdout for name in ("m0", "m1", "m2")] == [True, True, False]
         assert "declares the voters again" in warning(first, "declare", "--clear")

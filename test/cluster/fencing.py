@@ -19,6 +19,7 @@ import pytest
 
 from cluster import ELECTION_MS, TIMERS_MS, Cluster, Member
 from node import PATIENCE, Client, Node, check, error_of, send, wait_until
+from paste import logged, paste
 from witness import Witness, ask, errors_of, family_of, remove, wait_well, witness_id
 
 pytestmark = pytest.mark.slow
@@ -119,7 +120,8 @@ def test_unmounted_share(options, count: int) -> None:
         rows = ctl(options, first, "endpoint", "status", "--cluster", "-w", "table").splitlines()
         check([" ok " in row for row in rows if SHARE in row] == [False], "the witness is shown as ok: %s" % rows)
         mount(last, cluster.directory + "/share")
-        wait_until(lambda: ask(last, "Promote", ID=witness_id(last)) is None, "promotion succeeds after the mount", every=0.1)
+        promote = logged(last, "promote-command")
+        wait_until(lambda: paste(options.server + "ctl", promote, cluster.directory).returncode == 0, "promotion succeeds after the mount", every=0.1)
         check(not os.listdir(cluster.directory + "/empty"), "a second record was created")
 
 

@@ -20,6 +20,7 @@ import pytest
 from cluster import Cluster
 from content import ROOT, fill, permit_in_parts, questions, use_both_parts
 from node import PATIENCE, TOP, Client, Node, check, children_of, error_of, missing, standing_still, wait_until
+from paste import obey_rusdctl, quoted
 from running import Running
 from upgrade import LEVEL_18, released
 from writers import Writers, hashes_agree
@@ -263,7 +264,7 @@ def test_stopped_first(tools: Tools) -> None:
                 done = tools.run([new], *tools.words([old], new.directory), "--switch", "--command-timeout=10s", "--stop-command", stop)
                 check(done.returncode != 0 and why in done.stderr and "--switch --lost" in done.stderr and "alarm disarm" in done.stderr, done.stderr)
                 check("corrupt" in str(error_of(client.put, b"a", b"late")), "members that may still be stopped take no writes")
-                tools.run([old], "alarm", "disarm")
+                obey_rusdctl(tools.ctl, quoted(done.stderr, "alarm disarm"), new.directory)
                 client.put(b"a", b"%d" % number)
             said = tools.switch([old], [new], "--stop-command", "kill -KILL %d; exit 5" % old.pid)
             check("Stop the members" not in said, "nothing is left to do: %s" % said)
@@ -283,8 +284,8 @@ def test_interrupted_while_stopping(tools: Tools) -> None:
         check(done.returncode != 0 and "rejects writes" in done.stderr and "--switch --lost" in done.stderr, done.stderr)
         check(error_of(client.put, b"a", b"late") is not None, "the old one takes no writes before it ends")
         old.wait()
-        done = tools.run([new], "follow", "--switch", "--lost")
-        check(done.returncode == 0 and "acknowledged" in tools.run([new], "get", "a").stdout, "the new one has everything: %s" % done.stderr)
+        obey_rusdctl(tools.ctl, quoted(done.stderr, "follow --switch --lost"), new.directory)
+        check("acknowledged" in tools.run([new], "get", "a").stdout, "the new one has everything")
         client.close()
 
 

@@ -13,6 +13,7 @@ import pytest
 from certs import Authority
 from cluster import Cluster
 from node import Client, Node, change_members, check, error_of, free_ports, wait_until
+from paste import logged, obey
 
 pytestmark = pytest.mark.slow
 
@@ -70,7 +71,7 @@ def test_one_moves(program: str) -> None:
             wait_until(lambda n=name: any("at a URL that is not in the member list" in line and url in line for line in cluster.members[n].log()),
                        "%s tells where it is, and what to do" % name)
         # From now on all members know the address, whatever their flags say.
-        update(cluster, "m2")
+        obey(program + "ctl", logged(cluster.members["m0"], "update-command", url), cluster.directory)
         for name in ("m0", "m1"):
             cluster.members[name].stop()
             cluster.start([cluster.members[name]])

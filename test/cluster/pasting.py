@@ -2,6 +2,7 @@
 
 test/cluster/pasting.py
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -13,19 +14,13 @@ import pytest
 from archive import QUICK
 from archiving import keys_of, put
 from auto import AUTO, waits
-from node import PATIENCE, Node, free_ports, wait_until
+from corrupt import begun, spoil
+from node import PATIENCE, Client, Node, wait_until
+from paste import logged, obey, paste, quoted
 
 pytestmark = pytest.mark.slow
 
 ODD = "it's $(touch ran); *"
-
-
-def paste(ctl, command, top):
-    """Without an endpoint, rusdctl would use the default one."""
-    environment = {"PATH": "%s:%s" % (os.path.dirname(os.path.abspath(ctl)), os.environ["PATH"]), "RUSDCTL_ENDPOINTS": "127.0.0.1:%d" % free_ports(1)[0]}
-    done = subprocess.run(["bash", "-c", command], cwd=top, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE)
-    assert not (top / "ran").exists()
-    return done
 
 
 def quoted_commands(text):
@@ -93,3 +88,59 @@ def test_credentials_in_a_remote_are_not_printed(program, ctl, tmp_path):
     sorted(archive.glob("*.part"))[-2].unlink()
     failed = paste(ctl, "rusdctl snapshot restore --data-dir=new --initial-cluster-token=new --archive-remote=:local,description=hunter2:archive", tmp_path)
     assert "--archive-remote=REMOTE:PATH --to-revision" in failed.stderr and "hunter2" not in failed.stderr, failed.stderr
+
+
+def test_member_that_differs_is_replaced(program, ctl, tmp_path):
+    with begun(program, ["--corrupt-check-time=200ms", "--corrupt-mend=false"]) as cluster:
+        leader, _, member = cluster.members.values()
+        cluster.lead(leader.name)
+        member.stop()
+        spoil(member)
+        member.start()
+        remove, aside, add = (logged(leader, name + "-command", "differs from the majority") for name in ("remove", "set-aside", "add"))
+        member.stop()
+        obey(ctl, remove, tmp_path)
+        obey(ctl, aside.replace("DATA_DIR", member.data), tmp_path)
+        # After an election, the cluster accepts no new member for a few seconds.
+        added = wait_until(lambda: paste(ctl, add, tmp_path).stdout, "the member is added", every=0.5)
+        assert 'NAME="%s"' % member.name in added and 'PEER_URLS="http://127.0.0.1:%d"' % member.routed in added
+
+
+def test_corrupt_wal_names_the_member(program):
+    with Node(program) as node, contextlib.closing(Client(node.endpoint)) as client:
+        number = client.put(b"key", b"value").header.member_id
+        node.stop()
+        for segment in pathlib.Path(node.stored, "wal").glob("0*"):
+            os.truncate(segment, 0)
+        node.launch()
+        assert node.wait() != 0 and node.logged("rusdctl member remove %x " % number)
+
+
+def test_usage(program, ctl, tmp_path):
+    with Node(program, ["--quota-backend-bytes=16MiB"]) as node, contextlib.closing(Client(node.endpoint)) as client:
+        for number in range(130):
+            client.put(b"/large/%d" % number, os.urandom(100000))
+        assert "/large/" in obey(ctl, logged(node, "usage-command"), tmp_path)
+
+
+def test_backup_instead_of_a_directory(program, ctl, tmp_path):
+    with Node(program) as node:
+        put(node, b"key")
+        refusal = paste(ctl, "rusdctl defrag --data-dir=" + node.data, tmp_path).stderr
+        for words in "snapshot save", "defrag", "endpoint hashkv":
+            obey(ctl, "ETCDCTL_ENDPOINTS=%s %s" % (node.endpoint, quoted(refusal, words)), tmp_path)
+    refused = paste(ctl, "rusdctl verify --data-dir=NEW_FILE", tmp_path)
+    obey(ctl, quoted(refused.stdout + refused.stderr, "snapshot status"), tmp_path)
+
+
+def test_import(program, ctl, etcd, tmp_path):
+    with Node(etcd) as node:
+        put(node, b"key")
+        node.stop()
+        node.program = program
+        node.launch()
+        assert node.wait() != 0
+        obey(ctl, logged(node, "import-command"), tmp_path)
+        node.data = str(tmp_path / "NEW_DIR")
+        node.start()
+        assert keys_of(node) == [b"key"]

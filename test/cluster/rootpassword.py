@@ -16,6 +16,7 @@ import pytest
 
 from cluster import Cluster
 from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, children_of, error_of, wait_until
+from paste import logged, obey
 
 pytestmark = pytest.mark.slow
 
@@ -158,10 +159,9 @@ def test_existing_data(program: str, ctl: str) -> None:
         node.environment = SET
         node.start()
         check_open_with_warning(node)
-        with connect(node) as client:
-            auth(client, "UserAdd", name="root", password="manual")
-            auth(client, "UserGrantRole", user="root", role="root")
-            auth(client, "AuthEnable")
+        obey(ctl, logged(node, "add-command"), node.directory, typed="manual\nmanual\n")
+        obey(ctl, logged(node, "enable-command"), node.directory)
+        check(accepts(node, "manual"), "root cannot log in")
         wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
 
 
@@ -211,7 +211,7 @@ def test_file_differs(program: str) -> None:
         table = subprocess.check_output([program + "ctl", "--endpoints=127.0.0.1:%d" % node.client, "--user=root:first", "--dial-timeout=%ds" % PATIENCE,
                                          "--command-timeout=%ds" % PATIENCE, "endpoint", "status", "-w", "table"], text=True)
         check(" ok " in table and "does not hold the password" in table, table)
-        change("first", "hunter2")
+        obey(program + "ctl", logged(node, "passwd-command"), node.directory, typed="hunter2\nhunter2\n", ETCDCTL_USER="root:first")
         reports(0)
         change("hunter2", "third")
         reports(1)

@@ -21,6 +21,7 @@ from cluster import ELECTION_MS, Cluster, Member
 from identity import MISMATCH, common_history, history_of
 from membership import QUIET, Joiner, add, members, url
 from node import TOP, Client, Node, check, defined, error_of, missing, noise, wait_until
+from paste import logged, obey
 from writers import Writers, hashes_agree
 
 pytestmark = pytest.mark.smoke
@@ -156,7 +157,7 @@ def test_member_by_member(program: str, earlier: str, ctl: str) -> None:
             restart(cluster, nodes[2], program)
             wait_until(lambda: "rollback is possible until then" in upgrade_told(ctl, nodes[0]), "the leader tells that the level waits", every=0.1)
             check([version_of(x) for x in nodes] == ["1"] * 3, "a directory has changed before the upgrade is finished")
-            finished = finish_upgrade(ctl, nodes[0])
+            finished = obey(ctl, logged(cluster.members[cluster.leader()], "finish-upgrade-command"), cluster.directory)
             check(re.match(r"The cluster uses level \d+: rollback is no longer possible\n", finished) is not None, "finish-upgrade: %s" % finished)
             check(finish_upgrade(ctl, nodes[0]) and not upgrade_told(ctl, nodes[0]), "it is not finished")
             for node in nodes:

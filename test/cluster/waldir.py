@@ -12,6 +12,7 @@ import signal
 import pytest
 
 from node import Client, Node, check
+from paste import logged, obey
 
 pytestmark = pytest.mark.slow
 
@@ -75,7 +76,7 @@ def test_beside_the_data(program: str) -> None:
             node.works(there)
         shutil.rmtree(node.stored)
         node.refuses(there, "run rusdctl set-aside with this --wal-dir")
-        shutil.rmtree(there)
+        obey(program + "ctl", logged(node, "set-aside-command"), node.directory)
         node.written = 0
         node.works(there)
 

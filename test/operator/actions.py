@@ -83,7 +83,7 @@ class Operator:
         world = self.world
         text = (printed.filled(DATA_DIR=machine.data) if machine else printed).text
         done = None if PLACEHOLDER.search(text) else world.run_shell(text)
-        if not done or done.returncode == EXIT_USAGE or "bash: " in done.stdout:
+        if not done or done.returncode == EXIT_USAGE or re.search("bash: |conflicting environment variable", done.stdout):
             raise invariants.Violation("bad-advice", "%s is no complete command: %s" % (text, done and done.stdout))
         if done.returncode == 0 and "Nothing set aside" not in done.stdout:
             world.pasted.append((machine, text))

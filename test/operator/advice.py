@@ -114,9 +114,9 @@ def bootstrap(operator: Operator, machine: Machine, message: str) -> None:
 
 
 def declare(operator: Operator, machine: Machine, message: str) -> None:
-    """Most of these commands only show the list, which the operator then corrects."""
+    """Most of these commands only show the list, which the operator then corrects.  One that makes a change permanent may not be intended."""
     world = operator.world
-    for printed in commands_in(message, "member declare")[:1]:
+    for printed in [command for command in commands_in(message, "member declare") if command.field != "declare-command"][:1]:
         operator.declare_as_printed(printed.filled(MEMBERS=world.listed(world.intended)))
     operator.declare(",".join(world.intended))
 

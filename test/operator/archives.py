@@ -218,7 +218,11 @@ def check_retention(world: World, archive: str, revision: int | None = None) -> 
         """After a rollback of all volumes, a restore asks which directory is meant."""
         failure = restore(world, copy_archive(world, archive), "right", "--to-revision=%d" % wanted)
         choices = commands_in(failure, "snapshot restore") if failure and "another history has reached it too" in failure else []
-        return not failure or any(world.run_shell(choice.text, "proof").returncode == 0 for choice in choices)
+        for choice in choices:
+            shutil.rmtree(world.proof.data, ignore_errors=True)
+            if (done := world.run_shell(choice.text, "proof")).returncode != 0:
+                raise Violation("bad-advice", "%s fails: %s" % (choice.text, done.stdout))
+        return not failure or bool(choices)
 
     if world.has_short_window:
         return

@@ -10,7 +10,7 @@ import re
 import shlex
 from collections.abc import Iterator
 
-QUOTED = re.compile(r"`(rusdctl (?:\\.|'[^']*'|[^`'\\])*)`")
+QUOTED = re.compile(r"`((?:\w+= )*rusdctl (?:\\.|'[^']*'|[^`'\\])*)`")
 PLACEHOLDER = re.compile(r"(?<=[ =])[A-Z]{4,}(?:_[A-Z]+)?(?= |$)|NEW_[A-Z]+|REMOTE:PATH")
 
 
@@ -47,7 +47,7 @@ def commands_in(message: str, words: str = "") -> list[Printed]:
     """Those that begin with "rusdctl WORDS"."""
     found = [Printed(command, field) for field, text in texts_in(message)
              for command in ([text] if field.endswith("-command") else QUOTED.findall(text))]
-    return [command for command in found if command.text.startswith("rusdctl " + words)]
+    return [command for command in found if re.match(r"(\w+= )*rusdctl " + re.escape(words), command.text)]
 
 
 def prose_of(message: str) -> str:

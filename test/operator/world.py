@@ -225,19 +225,23 @@ class World:
         return [os.path.join(self.options.programs, "rusdctl"), "--endpoints=" + ",".join(m.endpoint for m in endpoints or [self.lab]), *login, *words]
 
     def run_ctl(self, endpoints: list[Machine], *words: str, environment: dict[str, str] | None) -> subprocess.CompletedProcess[str]:
-        done = subprocess.run(self.ctl_argv(endpoints, *words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        argv = self.ctl_argv(endpoints, *words)
+        # These run in the shell into which their advice is pasted.
+        if not endpoints:
+            environment = {**(environment or {}), "ETCDCTL_ENDPOINTS": argv.pop(1).partition("=")[2]}
+        done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch, env={**os.environ, **(environment or {})})
         self.note("    rusdctl %s: status %d: %s" % (" ".join(words), done.returncode, done.stdout.strip()[-600:]))
         return done
 
     def run_shell(self, command: str, user: str = "operator") -> subprocess.CompletedProcess[str]:
         """The shell has the operator's credentials, and an endpoint so that nothing ever uses the default one."""
-        environment = {**os.environ, "RUSDCTL_ENDPOINTS": self.lab.endpoint,
+        environment = {**os.environ, "ETCDCTL_ENDPOINTS": self.lab.endpoint,
                        "PATH": self.options.programs + ":" + os.environ["PATH"]}
         if self.bucket:
             environment |= self.bucket.configure(user, path=os.path.join(self.scratch, "copy") if user == "proof" else None)
         if "password" in self.setup:
-            environment["RUSDCTL_USER"] = "root:" + PASSWORD
+            environment["ETCDCTL_USER"] = "root:" + PASSWORD
         done = subprocess.run(["bash", "-c", command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace", timeout=5 * SLOW_DISK, cwd=self.scratch, env=environment)
         self.note("    $ %s: status %d: %s" % (command, done.returncode, done.stdout.strip()[-600:]))

@@ -8,6 +8,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import re
 import time
 
 import grpc
@@ -88,6 +89,26 @@ def test_variable_of_one_command(store, monkeypatch, exported, given):
     done = paste(store.ctl, "%s_ENDPOINTS=http://name:sesame@%s rusdctl history --all" % (given, store.node.endpoint))
     assert all(store.node.endpoint in command and "sesame" not in command for command in commands(done))
     follow(store.ctl, done, lambda: store.selected() == MANY)
+
+
+@pytest.mark.parametrize("family", ["RUSDCTL", "ETCDCTL"])
+def test_variables_within_a_sentence(store, program, authority, family):
+    def advice(done):
+        command = re.findall("`([^`]*)`", done.stderr)[-1]
+        assert store.node.endpoint in command
+        return command
+    store.fill(JOBS)
+    refused = paste(store.ctl, "%s_ENDPOINTS=%s rusdctl check perf --prefix jobs/" % (family, store.node.endpoint))
+    assert paste(store.ctl, advice(refused)).returncode == 0 and not store.selected()
+
+    # The old cluster has other endpoints, but the same TLS files.
+    store.client.call("Maintenance/Alarm", store.client.message("AlarmRequest", action=1, memberID=0x666f6c6c6f770001, alarm=2))
+    with Node(program) as new:
+        Store(store.ctl, new).fill(JOBS)
+        disarm = advice(paste(store.ctl, "{0}_ENDPOINTS=http://{1} {0}_CACERT={2} rusdctl follow --switch --from http://{3} --snapshot-dir {4}".format(
+            family, new.endpoint, authority.cert, store.node.endpoint, new.directory)))
+        assert authority.cert in disarm and paste(store.ctl, "export %s_ENDPOINTS=%s; %s" % (family, new.endpoint, disarm)).returncode == 0
+    assert not store.run("alarm", "list").stdout
 
 
 def work_without_times(store, count):

@@ -85,7 +85,7 @@
     file: test/regress/expected/check.out
     reworded: the advised command quotes the prefix, and repeats the connection options
     old: "'rusdctl del --prefix /etcdctl-check-perf/'"
-    new: "`rusdctl del --prefix -- /etcdctl-check-perf/`"
+    new: "`ETCDCTL_ENDPOINTS=ENDPOINT rusdctl del --prefix -- /etcdctl-check-perf/`"
 
 ea38ccd:
   - suite: test/cluster/keyrecovery.py

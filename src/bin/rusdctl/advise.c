@@ -2,8 +2,8 @@
  * advise.c
  *	  The rusdctl commands that rusdctl itself advises.
  *
- * A variable may have been set for one command only.  A command on a line of its own therefore repeats
- * those that select the cluster, or it could reach another one.
+ * A variable may have been set for one command only.  An advised command therefore repeats those that
+ * select the cluster, or it could reach another one.
  *
  * src/bin/rusdctl/advise.c
  */
@@ -80,16 +80,17 @@ add_text_option(ShellCommand *command, const Flag *flag)
 static bool
 is_named(const char *names, const Flag *flag)
 {
-	return strstr(ctl_printf(" %s ", names), ctl_printf(" %s ", flag->name)) != NULL;
+	return names != NULL &&
+		   strstr(ctl_printf(" %s ", names), ctl_printf(" %s ", flag->name)) != NULL;
 }
 
 static void
-add_options(ShellCommand *command, const Flag *flags, const char *kept, const char *omitted)
+add_options(ShellCommand *command, const Flag *flags, const char *kept, const Advised *advised)
 {
 	for (const Flag *flag = flags; flag->name != NULL; flag++)
 	{
 		if (flag->count == 0 || (kept != NULL && !is_named(kept, flag)) ||
-			(omitted != NULL && is_named(omitted, flag)))
+			is_named(advised->omitted, flag) || is_named(advised->replaced, flag))
 			continue;
 		if (flag->kind == FLAG_BOOL)
 			shell_add(command, "--%s%s", flag->name, *(bool *) flag->value ? "" : "=false");
@@ -103,18 +104,40 @@ add_options(ShellCommand *command, const Flag *flags, const char *kept, const ch
 	}
 }
 
+/* An ETCDCTL_ variable conflicts with its option, and a RUSDCTL_ variable applies without it. */
+static void
+clear_variables(ShellCommand *command, const Advised *advised)
+{
+	for (const Flag *flag = global_flags; flag->name != NULL; flag++)
+	{
+		const char *name, *value = options_variable(flag->name, &name);
+		const char *suffix = name + strlen("RUSDCTL_");
+
+		if (*value == '\0' || !is_named(advised->replaced, flag))
+			continue;
+		if (getenv(ctl_printf("ETCDCTL_%s", suffix)) != NULL)
+			shell_add(command, "ETCDCTL_%s=", suffix);
+		if (getenv(ctl_printf("RUSDCTL_%s", suffix)) != NULL &&
+			strstr(advised->added, ctl_printf("--%s=", flag->name)) == NULL)
+			shell_add(command, "RUSDCTL_%s=", suffix);
+	}
+}
+
 /*
  * An option also works after "kubectl exec --", but it would conflict with an ETCDCTL_ variable.  So
  * that needs an assignment before the command.
  */
 static void
-add_variables(ShellCommand *command, bool as_assignments)
+add_variables(ShellCommand *command, const Advised *advised, bool as_assignments)
 {
+	if (advised->is_offline)
+		return;
 	for (const Flag *flag = global_flags; flag->name != NULL; flag++)
 	{
 		const char *name, *value = options_variable(flag->name, &name);
 
 		if (*value == '\0' || flag->count > 0 || !flag->given || !is_named(CLUSTER_OPTIONS, flag) ||
+			is_named(advised->replaced, flag) ||
 			as_assignments != (getenv(ctl_printf("ETCD%s", name + strlen("RUSD"))) != NULL))
 			continue;
 		shell_add_text(command,
@@ -161,8 +184,8 @@ selection_words(const Advised *advised, const char **option)
 	return words;
 }
 
-static const char *
-format_command(Advised advised, bool repeats_variables)
+const char *
+advised_text(Advised advised)
 {
 	const char *option = NULL;
 	List words = selection_words(&advised, &option);
@@ -172,18 +195,17 @@ format_command(Advised advised, bool repeats_variables)
 	command.is_for_log = advised.is_for_log;
 	for (size_t i = 0; i < words.count; i++)
 		resembles_option |= *(const char *) words.items[i] == '-';
-	if (repeats_variables)
-		add_variables(&command, true);
+	clear_variables(&command, &advised);
+	add_variables(&command, &advised, true);
 	shell_add(&command, "%s %s", ctl.name, advised.command);
 	for (size_t i = 0; i < words.count && !resembles_option; i++)
 		shell_add_text(&command, "", words.items[i]);
 	if (option != NULL)
 		shell_add(&command, "%s", option);
-	if (repeats_variables)
-		add_variables(&command, false);
-	add_options(&command, global_flags, CONNECTION_OPTIONS, advised.omitted);
+	add_variables(&command, &advised, false);
+	add_options(&command, global_flags, CONNECTION_OPTIONS, &advised);
 	if (advised.flags != NULL)
-		add_options(&command, advised.flags, advised.kept, advised.omitted);
+		add_options(&command, advised.flags, advised.kept, &advised);
 	if (advised.added != NULL && *advised.added != '\0')
 		shell_add(&command, "%s", advised.added + strspn(advised.added, " "));
 	if (resembles_option)
@@ -194,15 +216,9 @@ format_command(Advised advised, bool repeats_variables)
 }
 
 const char *
-advised_text(Advised advised)
-{
-	return format_command(advised, false);
-}
-
-const char *
 advised_line(Advised advised)
 {
-	return ctl_printf("\n    %s", format_command(advised, true));
+	return ctl_printf("\n    %s", advised_text(advised));
 }
 
 const char *

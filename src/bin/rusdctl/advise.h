@@ -26,6 +26,9 @@ NULL keeps all. */
 	const char *kept;
 	const char *added;   /* shell syntax, or NULL */
 	const char *omitted; /* options that are not repeated after all, or NULL */
+	/* Connection options that `added` takes the place of, together with their variables; or NULL. */
+	const char *replaced;
+	bool is_offline; /* the command does not connect, so it needs no variables */
 	bool is_for_log;
 } Advised;
 
@@ -34,7 +37,7 @@ NULL keeps all. */
  * it prompts for a password, and has a placeholder for any other.
  */
 extern const char *advised_line(Advised advised);
-/* Returns the command for use within a sentence.  It repeats no environment variables. */
+/* Returns the same command alone. */
 extern const char *advised_text(Advised advised);
 /* Returns one quoted word for Advised.added.  `lead` is an option with its "=", or "". */
 extern const char *advised_word(const char *lead, const char *text);

@@ -519,7 +519,7 @@ run_defrag(int argc, char **argv)
 					 "%s is an etcd data directory: use `etcdutl defrag %s`, or `%s`, which copies "
 					 "only live data",
 					 data_dir, advised_word("--data-dir=", data_dir),
-					 advised_text((Advised){"import --data-dir=NEW_DIR",
+					 advised_text((Advised){"import --data-dir=NEW_DIR", .is_offline = true,
 											.added = advised_word("--from-data-dir=", data_dir)}));
 		data_check_stopped(data_dir);
 		/*

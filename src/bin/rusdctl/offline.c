@@ -259,7 +259,7 @@ export_start(const char *directory, int file, int reading_end)
 
 	if (data_is_etcd(directory))
 		ctl_fail(EXIT_ERROR, "%s is an etcd data directory: use `%s`", directory,
-				 advised_text((Advised){"import --data-dir=NEW_DIR",
+				 advised_text((Advised){"import --data-dir=NEW_DIR", .is_offline = true,
 										.added = advised_word("--from-data-dir=", directory)}));
 	data_check_stopped(directory);
 	/* An inherited SIG_IGN would discard the exit status. */
@@ -722,7 +722,7 @@ run_undo_takeover(int argc, char **argv)
 				 "`%s` and `etcdutl snapshot restore NEW_FILE --data-dir=NEW_DIR`; to lose them, "
 				 "add --discard-writes",
 				 data_dir,
-				 advised_text((Advised){"snapshot save NEW_FILE",
+				 advised_text((Advised){"snapshot save NEW_FILE", .is_offline = true,
 										.added = advised_word("--data-dir=", data_dir)}));
 	offline_begin_member("undo-takeover", "info", data_dir, wal_dir);
 	return takeover_undo() ? 0 : EXIT_ERROR;

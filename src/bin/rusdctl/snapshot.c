@@ -519,7 +519,7 @@ repeated_command(const char *words, const Flag *flags, const char *file)
 	return advised_text(
 		(Advised){words, .flags = flags, .added = file != NULL ? advised_word("", file) : NULL,
 				  .omitted = "archive archive-remote rclone-program to-revision to-time",
-				  .is_for_log = true});
+				  .is_offline = true, .is_for_log = true});
 }
 
 static int

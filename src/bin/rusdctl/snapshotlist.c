@@ -119,7 +119,8 @@ print_history(const Summary *summary, bool is_first)
 	puts(summary_format(summary, "\n    ", ctl_alloc(size), size));
 	if (summary->has_unread_parts)
 		printf("    not all WAL parts were read: run `%s`\n",
-			   advised_text((Advised){"snapshot list --verify-wal", .flags = snapshot_list_flags}));
+			   advised_text((Advised){"snapshot list --verify-wal", .flags = snapshot_list_flags,
+									  .is_offline = true}));
 }
 
 /* Returns the exit status. */

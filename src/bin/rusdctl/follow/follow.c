@@ -596,14 +596,13 @@ advised_disarm(void)
 {
 	const struct
 	{
-		const char *name, *variable, *value;
-	} own[] = {{"endpoints", "ETCDCTL_ENDPOINTS", cutover.from},
-			   {"cacert", "ETCDCTL_CACERT", options.cacert},
-			   {"cert", "ETCDCTL_CERT", options.cert},
-			   {"key", "ETCDCTL_KEY", options.key}};
+		const char *name, *value;
+	} own[] = {{"endpoints", cutover.from},
+			   {"cacert", options.cacert},
+			   {"cert", options.cert},
+			   {"key", options.key}};
 	Advised disarming = {"alarm disarm", .added = "",
-						 .omitted = "discovery-srv discovery-srv-name"};
-	const char *unset = "";
+						 .replaced = "discovery-srv discovery-srv-name"};
 
 	for (size_t i = 0; i < lengthof(own); i++)
 	{
@@ -611,12 +610,9 @@ advised_disarm(void)
 			continue;
 		disarming.added = ctl_printf("%s %s", disarming.added,
 									 advised_word(ctl_printf("--%s=", own[i].name), own[i].value));
-		disarming.omitted = ctl_printf("%s %s", disarming.omitted, own[i].name);
-		/* As in etcdctl, the option would conflict with the variable. */
-		if (getenv(own[i].variable) != NULL)
-			unset = ctl_printf("%s%s= ", unset, own[i].variable);
+		disarming.replaced = ctl_printf("%s %s", disarming.replaced, own[i].name);
 	}
-	return ctl_printf("%s%s", unset, advised_text(disarming));
+	return advised_text(disarming);
 }
 
 /*

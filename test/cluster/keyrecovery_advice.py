@@ -305,6 +305,25 @@ def test_other_recovery_is_unfinished(store, tmp_path):
     follow(store.ctl, done, lambda: store.selected() == JOBS)
 
 
+@pytest.mark.parametrize("way", ["refusal", "mixed", "warning"])
+def test_resume_on_the_wrong_cluster(store, program, way):
+    saved = fail_halfway(store, *store.lose())
+    store.compact()
+    with Node(program) as node:
+        other = Store(store.ctl, node)
+        if way == "warning":
+            done = other.run("recover", "a", "--to-revision=1", status=1)
+        else:
+            done = paste(store.ctl, "ETCDCTL_ENDPOINTS=%s rusdctl recover --apply --resume %s" % (node.endpoint, saved))
+            there, here = commands(done)
+            assert done.returncode == 1 and "--other-cluster" not in there
+        if way == "mixed":
+            done = paste(store.ctl, here)
+            assert done.returncode == 0 and "remove" not in done.stderr
+        follow(store.ctl, done, lambda: store.selected() == JOBS, ENDPOINTS=store.node.endpoint)
+        assert other.content() == (JOBS if way == "mixed" else {}) and not saved_sources()
+
+
 @pytest.mark.parametrize("point", ["--deleted-since=20m", "--deleted-after-revision=1"])
 def test_old_saved_source(store, point):
     store.lose()

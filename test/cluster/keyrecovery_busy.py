@@ -31,8 +31,8 @@ from restoring import put_all
 
 pytestmark = pytest.mark.slow
 
-COMMAND = re.compile(r"^    ((?:\w+=\S+ )*(?:rusdctl|mv) .*)$", re.M)
-PLACEHOLDER = re.compile(r"=(FILE|DIR)\b")
+COMMAND = re.compile(r"^    ((?:\w+=\S* )*(?:rusdctl|mv) .*)$", re.M)
+PLACEHOLDER = re.compile(r"=(FILE|DIR|ENDPOINTS)\b")
 PREFIXES = [b"jobs/", b"-x/", b"it's $(touch pasted) `a` \"b\" *;/", b"new\nline\xff/"]
 VICTIMS = 120
 

@@ -26,15 +26,31 @@ plan_selections(const Plan *plan)
 }
 
 /* Without a plan, the command selects no keys. */
+static Advised
+recover_command(const Plan *plan, const char *kept, const char *added)
+{
+	return (Advised){.command = "recover",
+					 .selections = plan != NULL ? plan_selections(plan) : NULL,
+					 .selection_count = plan != NULL ? plan->range_count : 0,
+					 .flags = recover_flags,
+					 .kept = kept,
+					 .added = added};
+}
+
 static const char *
 recover_line(const Plan *plan, const char *kept, const char *added)
 {
-	return advised_line((Advised){.command = "recover",
-								  .selections = plan != NULL ? plan_selections(plan) : NULL,
-								  .selection_count = plan != NULL ? plan->range_count : 0,
-								  .flags = recover_flags,
-								  .kept = kept,
-								  .added = added});
+	return advised_line(recover_command(plan, kept, added));
+}
+
+/* Only the user knows the endpoints of another cluster. */
+static const char *
+line_elsewhere(Advised advised)
+{
+	advised.replaced = "endpoints discovery-srv discovery-srv-name";
+	advised.added =
+		ctl_printf("--endpoints=ENDPOINTS %s", advised.added + strspn(advised.added, " "));
+	return advised_line(advised);
 }
 
 /* The revision makes the name new whenever the keys may have changed. */
@@ -54,18 +70,42 @@ undo_option(const Plan *plan)
 	return plan->overwrites || plan->deletes_new ? new_undo_option(plan) : "";
 }
 
-const char *
-advise_again(const Plan *plan, const char *added)
+static Advised
+same_command(const Plan *plan, const char *added)
 {
 	bool names_file = plan->is_undo || option_count(recover_flags, "resume") > 0;
 	/* A saved source is found by the time as it was typed. */
 	bool is_as_typed = plan->saved_path != NULL || plan->point == NULL;
 
-	return recover_line(
+	return recover_command(
 		names_file ? NULL : plan,
 		ctl_printf(SOURCE_OPTIONS " " WRITE_OPTIONS " undo resume overwrite delete-new %s",
 				   is_as_typed ? POINT_OPTIONS : ""),
 		ctl_printf("%s%s %s", is_as_typed ? "" : plan->point, undo_option(plan), added));
+}
+
+const char *
+advise_again(const Plan *plan, const char *added)
+{
+	return advised_line(same_command(plan, added));
+}
+
+const char *
+advise_clusters(const Plan *plan, uint64_t meant_id)
+{
+	const char *mix = advise_again(plan, "--other-cluster");
+
+	if (meant_id == plan->cluster_id)
+		return ctl_printf("To continue, add --other-cluster, which mixes its keys into this one:%s",
+						  mix);
+	return ctl_printf(
+		"To leave this cluster unchanged and recover cluster %s, give its endpoints:%s\n"
+		"Or add --other-cluster, which mixes the keys into this cluster and does not recover that "
+		"one:%s",
+		hex_id(meant_id),
+		line_elsewhere(
+			same_command(plan, meant_id != plan->source_cluster_id ? "--other-cluster" : "")),
+		mix);
 }
 
 const char *
@@ -76,9 +116,9 @@ advise_resume(const Plan *plan, const char *path)
 }
 
 const char *
-advise_saved(const char *path, const Plan *saved)
+advise_saved(const char *path, const Plan *saved, bool is_elsewhere)
 {
-	return recover_line(
+	Advised advised = recover_command(
 		NULL, "",
 		ctl_printf("%s%s%s %s", saved->overwrites ? " --overwrite" : "",
 				   saved->deletes_new ? " --delete-new" : "",
@@ -86,6 +126,8 @@ advise_saved(const char *path, const Plan *saved)
 					   ? " --other-cluster"
 					   : "",
 				   advised_word("--resume=", path)));
+
+	return is_elsewhere ? line_elsewhere(advised) : advised_line(advised);
 }
 
 const char *

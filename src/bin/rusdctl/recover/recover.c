@@ -194,11 +194,14 @@ check_source_cluster(const Plan *plan)
 		ctl_complain(
 			"Warning: the source records no cluster ID: check that it is from this cluster");
 	else if (plan->source_cluster_id != plan->cluster_id && !given.other_cluster)
-		ctl_fail(EXIT_ERROR,
-				 "the source is from cluster %s, but the target is cluster %s: check --endpoints, "
-				 "or add --other-cluster to mix its keys into this one:%s",
-				 hex_id(plan->source_cluster_id), hex_id(plan->cluster_id),
-				 advise_again(plan, "--other-cluster"));
+	{
+		const char *advice = advise_clusters(plan, saved_meant_cluster(plan));
+
+		/* Its advice to continue would repeat this error. */
+		saved_finish(plan, false);
+		ctl_fail(EXIT_ERROR, "the source is from cluster %s, but the target is cluster %s\n%s",
+				 hex_id(plan->source_cluster_id), hex_id(plan->cluster_id), advice);
+	}
 }
 
 static const char *

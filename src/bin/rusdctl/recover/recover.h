@@ -176,7 +176,7 @@ extern const char *advise_again(const Plan *plan, const char *added);
 /* Continues this run from its saved source. */
 extern const char *advise_resume(const Plan *plan, const char *path);
 /* Previews the rest of another run, whose options and clusters are those of `saved`. */
-extern const char *advise_saved(const char *path, const Plan *saved);
+extern const char *advise_saved(const char *path, const Plan *saved, bool is_elsewhere);
 /* The same keys from another point, and from another source unless it is kept. */
 extern const char *advise_source(const Plan *plan, bool keeps_source, const char *added);
 /* Previews the last values of the keys that were deleted after the source's revision. */
@@ -185,6 +185,7 @@ extern const char *advise_last_values(const Plan *plan, bool will_apply);
 extern const char *advise_history(const Plan *plan, size_t range, bool deletes_only);
 
 /* These return sentences that say what each command gives up, and the commands. */
+extern const char *advise_clusters(const Plan *plan, uint64_t meant_id);
 extern const char *advise_backups(const Plan *plan, bool offers_archive);
 extern const char *advise_state_of_source(const Plan *plan);
 
@@ -292,6 +293,8 @@ extern KeyFile *saved_find(const Origin *origin, Plan *plan, bool will_apply);
 extern KeyFile *saved_open(const char *path, Plan *plan, bool will_apply);
 /* Makes the keys durable, replaces an open saved source, closes `keys`, and returns the new file. */
 extern KeyFile *saved_write(const Origin *origin, Plan *plan, KeyFile *keys);
+/* Returns the cluster that the saved source was saved for, or else that of the plan's source. */
+extern uint64_t saved_meant_cluster(const Plan *plan);
 /* Has the plan options that the saved source does not record yet? */
 extern bool saved_lacks_options(const Plan *plan);
 /* Closes the file.  After a successful write of the plan, removes it if no run still needs it. */

@@ -385,16 +385,18 @@ is_still_readable(Saved *candidate, const Origin *origin, const Plan *plan)
 
 /* The file may be the last copy, so the advice is not to remove it. */
 static const char *
-finish_or_set_aside(const char *path, const Plan *options)
+finish_or_set_aside(const char *path, const Plan *options, const Plan *plan)
 {
+	bool is_elsewhere = options->cluster_id != plan->cluster_id;
 	const char *slash = strrchr(path, '/');
 	int directory_length = slash != NULL ? (int) (slash + 1 - path) : 0;
 	const char *aside =
 		ctl_printf("%.*sset-aside.%s", directory_length, path, path + directory_length);
 
-	return ctl_printf("Preview the rest of that recovery:%s\n"
+	return ctl_printf("Preview the rest of that recovery%s:%s\n"
 					  "Or leave it unfinished, and set its values aside:\n    %s %s",
-					  advise_saved(path, options), advised_word("mv -n -- ", path),
+					  is_elsewhere ? ", with the endpoints of its cluster" : "",
+					  advise_saved(path, options, is_elsewhere), advised_word("mv -n -- ", path),
 					  advised_word("", aside));
 }
 
@@ -424,12 +426,12 @@ starts_afresh(Saved *candidate, time_t saved_at, const Origin *origin, const Pla
 	else if (is_copy)
 		ctl_complain("Warning: keeping %s, which was saved at %s, because the source no longer has "
 					 "its values\n%s",
-					 printable(path), when, finish_or_set_aside(path, &candidate->plan));
+					 printable(path), when, finish_or_set_aside(path, &candidate->plan, plan));
 	else
 		ctl_fail(EXIT_ERROR,
 				 "the same command was left unfinished at %s, but means another point by now, and "
 				 "the source no longer has the saved values\n%s",
-				 when, finish_or_set_aside(path, &candidate->plan));
+				 when, finish_or_set_aside(path, &candidate->plan, plan));
 	return true;
 }
 
@@ -474,11 +476,11 @@ warn_of_other(const char *path, int descriptor, const Plan *plan)
 		ctl_complain("Warning: the saved source %s of another recovery is corrupt",
 					 printable(path));
 	else if (other.plan.cluster_id != plan->cluster_id)
-		ctl_complain("Warning: a recovery into cluster %s is unfinished: continue it there with %s",
-					 hex_id(other.plan.cluster_id), advised_word("--resume=", path));
+		ctl_complain("Warning: a recovery into cluster %s is unfinished\n%s",
+					 hex_id(other.plan.cluster_id), finish_or_set_aside(path, &other.plan, plan));
 	else
 		ctl_complain("Warning: another recovery is unfinished\n%s",
-					 finish_or_set_aside(path, &other.plan));
+					 finish_or_set_aside(path, &other.plan, plan));
 	keyfile_close(&other.file);
 }
 
@@ -571,6 +573,12 @@ close_saved(bool is_obsolete)
 	saved.file.stream = NULL;
 }
 
+uint64_t
+saved_meant_cluster(const Plan *plan)
+{
+	return saved.file.stream != NULL ? saved.plan.cluster_id : plan->source_cluster_id;
+}
+
 bool
 saved_lacks_options(const Plan *plan)
 {
@@ -639,9 +647,7 @@ saved_finish(const Plan *plan, bool was_applied)
 
 	*kept_path = '\0';
 	if (why != NULL)
-		ctl_complain("Warning: keeping %s, because %s%s", printable(saved.file.name), why,
-					 plan->cluster_id != saved.plan.cluster_id
-						 ? ": finish that recovery, or remove the file"
-						 : ctl_printf("\n%s", finish_or_set_aside(saved.file.name, &saved.plan)));
+		ctl_complain("Warning: keeping %s, because %s\n%s", printable(saved.file.name), why,
+					 finish_or_set_aside(saved.file.name, &saved.plan, plan));
 	close_saved(was_applied && why == NULL);
 }

@@ -412,6 +412,36 @@ def test_reverting_excludes_changes_of_doubtful_time(store):
     assert store.selected() == MANY
 
 
+@pytest.mark.parametrize("way", ["rerun", "resume", "compacted"])
+def test_overwrite_is_added_to_a_saved_source(store, tmp_path, way):
+    """The first run saves the later of two states, which has the wrong value."""
+    def share_a_time():
+        store.fill(MANY)
+        pass_seconds(2.2)
+        for number in range(200):
+            pass_seconds(0.005, every=0.005)
+            store.client.put(b"routine", b"")
+            if number == 150:
+                words = ["jobs/", "--prefix", "--to-time=@%.3f" % (time.time() - 0.002)]
+                store.client.put(b"jobs/00", b"wrong")
+        pass_seconds(2.2)
+        return store.recover(*words)["totals"]["unchanged"] == len(MANY) and words
+    words, stronger = wait_until(share_a_time, "the wrong put may precede the time"), ["--overwrite", "--undo-file", tmp_path / "undo"]
+    store.delete(b"jobs/", b"jobs0")
+    saved = fail_halfway(store, *words)
+    if way == "rerun":
+        store.run("recover", *words, *stronger, "--apply")
+        assert store.selected() == MANY and not saved_sources()
+    elif way == "resume":
+        preview = paste(store.ctl, commands(store.run("recover", "--resume", saved, "--overwrite"))[0])
+        follow(store.ctl, preview, lambda: store.selected() == MANY)
+    else:
+        store.compact()
+        done = store.run("recover", *words, *stronger, "--apply", status=1)
+        assert "may hold the mistake" in done.stderr and saved_sources() == [saved]
+        follow(store.ctl, done, lambda: store.selected() == {**MANY, b"jobs/00": b"wrong"})
+
+
 def miss_a_delete(cluster, store, absent):
     """Returns a time before a delete, of which the member knows neither."""
     store.fill(JOBS)

@@ -10,6 +10,7 @@
 
 #include "../advise.h"
 #include "base/port/scratch.h"
+#include "base/utils/instant.h"
 #include "recover.h"
 
 #define POINT_OPTIONS "deleted-since deleted-after-revision to-revision to-time"
@@ -135,6 +136,15 @@ advise_source(const Plan *plan, bool keeps_source, const char *added)
 {
 	return recover_line(plan, keeps_source ? SOURCE_OPTIONS " " WRITE_OPTIONS : WRITE_OPTIONS,
 						added);
+}
+
+const char *
+advise_earlier_state(const Plan *plan, uint64_t wall_ms)
+{
+	char when[INSTANT_TEXT_SIZE];
+
+	return recover_line(plan, "overwrite delete-new max-txn-ops",
+						ctl_printf("--to-time=%s", instant_format(when, wall_ms)));
 }
 
 const char *

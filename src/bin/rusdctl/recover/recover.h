@@ -137,6 +137,7 @@ typedef struct Plan
 	/* Changes that are included although they may lie just outside the given time. */
 	uint64_t approximate_changes;
 	int64_t first_approximate, last_approximate; /* revisions */
+	bool has_later_state; /* the source may have changes from after --to-time */
 
 	/* Set by check_stale_values(). */
 	bool is_stale_known;
@@ -179,6 +180,8 @@ extern const char *advise_resume(const Plan *plan, const char *path);
 extern const char *advise_saved(const char *path, const Plan *saved, bool is_elsewhere);
 /* The same keys from another point, and from another source unless it is kept. */
 extern const char *advise_source(const Plan *plan, bool keeps_source, const char *added);
+/* Previews a plan that reverts to this time, from the cluster's history. */
+extern const char *advise_earlier_state(const Plan *plan, uint64_t wall_ms);
 /* Previews the last values of the keys that were deleted after the source's revision. */
 extern const char *advise_last_values(const Plan *plan, bool will_apply);
 /* Lists the source's changes in one of the plan's ranges. */
@@ -287,8 +290,11 @@ extern void check_stale_values(Plan *plan, bool will_apply);
  * saved_finish().  If the program fails meanwhile, its last words name the file.
  */
 
-/* Returns what an unfinished run with the same selection, source and target has saved, or NULL. */
-extern KeyFile *saved_find(const Origin *origin, Plan *plan, bool will_apply);
+/*
+ * Returns what an unfinished run with the same selection, source and target has saved, or NULL.
+ * If that must be read again, sets the origin's time to the saved one.
+ */
+extern KeyFile *saved_find(Origin *origin, Plan *plan, bool will_apply);
 /* Returns the named file, and sets the plan's selection and source. */
 extern KeyFile *saved_open(const char *path, Plan *plan, bool will_apply);
 /* Makes the keys durable, replaces an open saved source, closes `keys`, and returns the new file. */

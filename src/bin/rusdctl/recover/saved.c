@@ -43,6 +43,7 @@
 #define SAVED_OVERWRITES 2
 #define SAVED_DELETES_NEW 4
 #define SAVED_LACKS_DELETES 8
+#define SAVED_LATER_STATE 16
 
 static const Bytes saved_magic = {(const uint8_t *) SAVED_MAGIC, sizeof(SAVED_MAGIC) - 1};
 
@@ -59,12 +60,16 @@ static char kept_path[PATH_MAX];
 static const Plan *kept_plan; /* of the run that has set kept_path */
 /* Files of earlier runs whose values the source still has.  This run's file replaces them. */
 static List superseded;
+/* Printed if the program ends before it has replaced a file that it has passed over. */
+static const char *fallback;
 
 static void
 at_program_exit(void)
 {
 	if (*unfinished_path != '\0')
 		(void) unlink(unfinished_path);
+	if (fallback != NULL)
+		(void) fprintf(stderr, "%s\n", fallback);
 	if (*kept_path != '\0' && access(kept_path, F_OK) == 0)
 		(void) fprintf(stderr,
 					   "The recovery is unfinished.  Its source values are saved, and survive a "
@@ -73,12 +78,18 @@ at_program_exit(void)
 }
 
 static void
-remember_path(char destination[PATH_MAX], const char *path)
+register_exit(void)
 {
 	static bool is_registered;
 
 	if (!is_registered)
 		is_registered = atexit(at_program_exit) == 0;
+}
+
+static void
+remember_path(char destination[PATH_MAX], const char *path)
+{
+	register_exit();
 	(void) snprintf(destination, PATH_MAX, "%s", path);
 }
 
@@ -173,7 +184,8 @@ write_header(KeyFile *file, const Plan *plan, uint64_t wall_ms)
 	int flags = (plan->is_undelete ? SAVED_UNDELETE : 0) |
 				(plan->overwrites ? SAVED_OVERWRITES : 0) |
 				(plan->deletes_new ? SAVED_DELETES_NEW : 0) |
-				(plan->lacks_deletes ? SAVED_LACKS_DELETES : 0);
+				(plan->lacks_deletes ? SAVED_LACKS_DELETES : 0) |
+				(plan->has_later_state ? SAVED_LATER_STATE : 0);
 
 	keyfile_write(file, &(KeyState){.key = saved_magic,
 									.value = {(const uint8_t *) pattern, strlen(pattern)},
@@ -219,6 +231,7 @@ read_header(Saved *from)
 						.overwrites = (source.create_revision & SAVED_OVERWRITES) != 0,
 						.deletes_new = (source.create_revision & SAVED_DELETES_NEW) != 0,
 						.lacks_deletes = (source.create_revision & SAVED_LACKS_DELETES) != 0,
+						.has_later_state = (source.create_revision & SAVED_LATER_STATE) != 0,
 						.cluster_id = (uint64_t) target.lease,
 						.revision = target.mod_revision,
 						.source_cluster_id = (uint64_t) source.lease,
@@ -246,6 +259,7 @@ continue_from(const Saved *from, Plan *plan, bool will_apply)
 	plan->pattern = saved.plan.pattern;
 	plan->is_undelete = saved.plan.is_undelete;
 	plan->lacks_deletes = saved.plan.lacks_deletes;
+	plan->has_later_state = saved.plan.has_later_state;
 	plan->source_cluster_id = saved.plan.source_cluster_id;
 	plan->source_revision = saved.plan.source_revision;
 	plan->saved_path = saved.file.name;
@@ -270,6 +284,7 @@ saved_open(const char *path, Plan *plan, bool will_apply)
 	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	struct stat about;
 	Saved named;
+	KeyFile *source;
 
 	/* Once the file is gone, anyone can put another under the name that an error has shown. */
 	if (descriptor >= 0 && fstat(descriptor, &about) == 0 && about.st_uid != geteuid() &&
@@ -280,7 +295,14 @@ saved_open(const char *path, Plan *plan, bool will_apply)
 		(void) is_locked_by_another(descriptor, false);
 	if (!keyfile_open_sealed(&named.file, path, descriptor) || !read_header(&named))
 		ctl_fail(EXIT_ERROR, "%s is corrupt, incomplete or not a saved source", printable(path));
-	return continue_from(&named, plan, will_apply);
+	source = continue_from(&named, plan, will_apply);
+	if (plan->has_later_state && plan_reverts(plan))
+		ctl_complain(
+			"Warning: the saved source includes changes that may follow its time, so it may "
+			"hold the mistake.  Unless that time is compacted, this previews the state "
+			"before them:%s",
+			advise_earlier_state(plan, named.wall_ms));
+	return source;
 }
 
 /* Anyone can create files in /var/tmp, so only the user's own count.  Returns -1 for the others. */
@@ -435,9 +457,36 @@ starts_afresh(Saved *candidate, time_t saved_at, const Origin *origin, const Pla
 	return true;
 }
 
+/* A plan that reverts needs the state before the changes of doubtful time, at the saved time. */
+static bool
+rereads_earlier_state(const Saved *candidate, Origin *origin, Plan *plan)
+{
+	const char *path = candidate->file.name;
+	char meant[INSTANT_TEXT_SIZE];
+	Plan options = candidate->plan;
+
+	if (!candidate->plan.has_later_state || !plan_reverts(plan))
+		return false;
+	origin->wall_ms = candidate->wall_ms;
+	plan->point = ctl_printf("--to-time=%s", instant_format(meant, origin->wall_ms));
+	ctl_complain(
+		"Reading the state at %s again, because the saved source includes changes that may "
+		"follow that time",
+		meant);
+	/* If the earlier state can be read, so can the later one. */
+	append(&superseded, ctl_printf("%s", path));
+	options.overwrites = plan->overwrites;
+	options.deletes_new = plan->deletes_new;
+	fallback =
+		ctl_printf("The saved source is kept, but may hold the mistake.  Preview its values:%s",
+				   advise_saved(path, &options, false));
+	register_exit();
+	return true;
+}
+
 /* Takes over the descriptor.  Returns NULL, and says why, if the run does not use the file. */
 static KeyFile *
-try_candidate(const char *path, int descriptor, time_t saved_at, const Origin *origin, Plan *plan,
+try_candidate(const char *path, int descriptor, time_t saved_at, Origin *origin, Plan *plan,
 			  bool will_apply)
 {
 	char when[INSTANT_TEXT_SIZE], meant[INSTANT_TEXT_SIZE];
@@ -453,7 +502,8 @@ try_candidate(const char *path, int descriptor, time_t saved_at, const Origin *o
 	if (fault != NULL)
 		ctl_complain("Warning: not continuing from the saved source %s: %s", printable(path),
 					 fault);
-	if (fault != NULL || starts_afresh(&candidate, saved_at, origin, plan))
+	if (fault != NULL || starts_afresh(&candidate, saved_at, origin, plan) ||
+		rereads_earlier_state(&candidate, origin, plan))
 	{
 		keyfile_close(&candidate.file);
 		return NULL;
@@ -508,7 +558,7 @@ list_names(void)
 }
 
 KeyFile *
-saved_find(const Origin *origin, Plan *plan, bool will_apply)
+saved_find(Origin *origin, Plan *plan, bool will_apply)
 {
 	const char *prefix = name_prefix(origin, plan);
 	List names = list_names();
@@ -617,6 +667,7 @@ saved_write(const Origin *origin, Plan *plan, KeyFile *keys)
 	keyfile_sync(&fresh.file);
 	kept_plan = plan;
 	remember_path(kept_path, plan->saved_path);
+	fallback = NULL;
 	remove_superseded();
 
 	if (keys != &saved.file)
@@ -646,6 +697,7 @@ saved_finish(const Plan *plan, bool was_applied)
 	const char *why = was_applied && saved.file.stream != NULL ? why_still_needed(plan) : NULL;
 
 	*kept_path = '\0';
+	fallback = NULL;
 	if (why != NULL)
 		ctl_complain("Warning: keeping %s, because %s\n%s", printable(saved.file.name), why,
 					 finish_or_set_aside(saved.file.name, &saved.plan, plan));

@@ -115,12 +115,15 @@ read_blurred(Plan *plan, RevisionBounds bounds)
 	Blur blur = {plan, keysort_begin()};
 	ChangeQuery query = query_for(plan, bounds.min);
 	KeyFile state = cluster_copy(plan, plan->source_revision, true), deleted, keys;
+	bool is_compacted;
 
 	query.until_revision = bounds.max;
 	query.wants_previous = true;
 	query.take = take_blurred;
 	query.arg = &blur;
-	if (changes_read(&query).first_revision > bounds.min)
+	is_compacted = changes_read(&query).first_revision > bounds.min;
+	plan->has_later_state = !plan_reverts(plan) && (is_compacted || plan->approximate_changes > 0);
+	if (is_compacted)
 		defer_warning(ctl_printf("keys that were deleted just after that time may be missing, "
 								 "because revision %" PRId64 " is compacted",
 								 bounds.min));

@@ -296,6 +296,31 @@ def test_quota(store):
     assert store.content() == pairs and not saved_sources()
 
 
+@pytest.mark.node(flags=["--quota-backend-bytes=4194304", "--bcrypt-cost=4"])
+@pytest.mark.parametrize("variables, options", [("", "--user=app:pw"), ("ETCDCTL_USER=app RUSDCTL_PASSWORD=pw", "")], ids=["option", "variables"])
+def test_quota_without_the_role_root(store, variables, options):
+    pairs = {b"jobs/%02d" % i: noise(100000) for i in range(26)}
+    words = store.lose(pairs)
+    for command in ("user add root:sesame", "user grant-role root root", "user add app:pw", "role add app",
+                    "role grant-permission app readwrite jobs/ --prefix", "user grant-role app app", "auth enable"):
+        store.run(*command.split())
+    store.client.log_in("root", "sesame")
+    shell = "export A=1 %s; " % variables
+    done = paste(store.ctl, shell + "rusdctl recover --apply --endpoints=%s %s %s" % (store.node.endpoint, options, " ".join(words)))
+    compaction, _, resume = commands(done)
+    assert paste(store.ctl, shell + compaction, "sesame\n").returncode == 0 and paste(store.ctl, shell + resume, "pw\n").returncode == 0
+    assert store.selected() == pairs
+
+
+@pytest.mark.node(flags=["--quota-backend-bytes=4194304"])
+def test_quota_is_exceeded_regardless(store):
+    pairs = {b"jobs/%02d" % i: noise(100000) for i in range(26)}
+    compaction, resume = commands(store.run("recover", *store.lose(pairs), "--apply", "--skip-quota-check", "--max-txn-ops=1", status=1))
+    assert paste(store.ctl, compaction).returncode == 0
+    wait_until(lambda: not store.run("alarm", "list").stdout, "the alarm clears", every=0.2)
+    assert paste(store.ctl, resume).returncode == 0 and store.content() == pairs
+
+
 def test_other_recovery_is_unfinished(store, tmp_path):
     words = store.lose()
     store.fill({b"jobs/8": b"wrong"})

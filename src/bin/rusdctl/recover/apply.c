@@ -93,7 +93,9 @@ write_batch(Step *steps, size_t count, Outcome *outcome)
 			print_failed_key("too-large", steps[0].before.key);
 			return;
 		}
-		if (result == WRITE_REFUSED || client_now() >= deadline || is_interrupted())
+		outcome->is_full = result == WRITE_NO_SPACE;
+		if (outcome->is_full || result == WRITE_REFUSED || client_now() >= deadline ||
+			is_interrupted())
 			outcome->error = error;
 		else
 			ctl_pause();
@@ -151,6 +153,14 @@ plan_apply(Plan *plan)
 	outcome.remaining =
 		plan->writes - outcome.done - outcome.conflicts - outcome.too_large - outcome.uncertain;
 	print_outcome(plan, &outcome);
+	if (outcome.is_full && !is_interrupted())
+	{
+		cluster_identify(plan);
+		ctl_fail(EXIT_ERROR,
+				 "%s\nThe completed writes stay, but the rest needs space.\n%s\n"
+				 "Once the alarm NOSPACE has cleared, run the command again.",
+				 outcome.error, quota_advice(plan, true));
+	}
 	if (outcome.error != NULL)
 		ctl_fail(is_interrupted() ? EXIT_INTERRUPTED : EXIT_ERROR,
 				 "%s\nThe completed writes stay.  To continue, run the command again.",

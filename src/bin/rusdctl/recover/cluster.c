@@ -294,6 +294,16 @@ cluster_is_rusd(void)
 		   error.code != RPC_UNIMPLEMENTED;
 }
 
+bool
+cluster_allows_root_calls(void)
+{
+	Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+	CtlError error;
+
+	return ctl_try(cluster.client, &user_list_method, &request.base, &error) != NULL ||
+		   error.code != RPC_PERMISSION_DENIED;
+}
+
 /* A missing key has the mod_revision 0. */
 static Etcdserverpb__Compare *
 compare_revision(const KeyState *planned)
@@ -335,6 +345,8 @@ cluster_write(const Step *steps, size_t count, const char **error)
 		cluster_disconnect();
 		return WRITE_UNCERTAIN;
 	}
+	if (response == NULL && why.status == RUSD_NOSPACE)
+		return WRITE_NO_SPACE;
 	if (response == NULL)
 		return why.code == RPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
 	if (!is_same_cluster(response->header, error))

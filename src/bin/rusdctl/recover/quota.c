@@ -111,6 +111,38 @@ why_it_may_fit(Plan *plan, uint64_t needed, uint64_t available, uint64_t quota)
 	return NULL;
 }
 
+/* These commands need the role root, which the user of a recovery may lack. */
+static const char *
+line_as_root(const char *command, bool is_root)
+{
+	if (is_root)
+		return advised_line((Advised){command});
+	return advised_line((Advised){command, .added = "--user=root",
+								  .replaced = "user password password-file auth-jwt-token"});
+}
+
+const char *
+quota_advice(const Plan *plan, bool has_alarm)
+{
+	bool is_rusd = cluster_is_rusd(), is_root = cluster_allows_root_calls();
+	const char *commands = "";
+
+	/* A second compaction at the same revision would fail. */
+	if (plan->revision > 1 && cluster_read(plan->ranges[0].key, plan->revision - 1, &(KeyState){0},
+										   &(const char *){NULL}))
+		commands =
+			line_as_root(ctl_printf("compaction --physical %" PRId64, plan->revision), is_root);
+	else if (is_rusd)
+		return "The history is already compacted: raise the server's --quota-backend-bytes, or "
+			   "delete other keys and compact.";
+	if (!is_rusd)
+		commands = ctl_printf("%s%s%s", commands, line_as_root("defrag", is_root),
+							  has_alarm ? line_as_root("alarm disarm", is_root) : "");
+	return ctl_printf(
+		"Raise the server's --quota-backend-bytes, or discard the history of all keys%s:%s",
+		is_root ? "" : ", as a user with the role root", commands);
+}
+
 /* `hope` is the result of why_it_may_fit(). */
 static void
 report_excess(const Plan *plan, const Etcdserverpb__StatusResponse *status, uint64_t needed,
@@ -133,13 +165,9 @@ report_excess(const Plan *plan, const Etcdserverpb__StatusResponse *status, uint
 	print_warnings();
 	ctl_fail(EXIT_ERROR,
 			 "%s: nothing was written\n"
-			 "Raise the server's --quota-backend-bytes, or discard the history of all keys:%s%s\n"
+			 "%s\n"
 			 "Or write regardless, which can raise the alarm NOSPACE for all clients:%s",
-			 excess,
-			 advised_line((Advised){
-				 .command = ctl_printf("compaction --physical %" PRId64, plan->revision)}),
-			 cluster_is_rusd() ? "" : advised_line((Advised){.command = "defrag"}),
-			 advise_again(plan, "--skip-quota-check"));
+			 excess, quota_advice(plan, false), advise_again(plan, "--skip-quota-check"));
 }
 
 void

@@ -207,6 +207,7 @@ typedef enum WriteResult
 	WRITE_CONFLICT,  /* a comparison has failed */
 	WRITE_TOO_LARGE, /* above --max-txn-ops or --max-request-bytes */
 	WRITE_UNCERTAIN, /* it may have taken effect, or may still do so */
+	WRITE_NO_SPACE,  /* the store is full */
 	WRITE_REFUSED,   /* another attempt would not help */
 	WRITE_MISROUTED  /* another cluster has responded */
 } WriteResult;
@@ -223,6 +224,8 @@ extern bool cluster_read(Bytes key, int64_t revision, KeyState *state, const cha
 extern WriteResult cluster_write(const Step *steps, size_t count, const char **error);
 /* Returns NULL if the endpoint does not report its status, or reports no quota. */
 extern const Etcdserverpb__StatusResponse *cluster_quota_status(void);
+/* Returns false if the endpoint denies this user a call that needs the role root. */
+extern bool cluster_allows_root_calls(void);
 /* Is the endpoint rusd, which compresses values and compacts near its quota unless that is turned off? */
 extern bool cluster_is_rusd(void);
 /* Returns NULL unless the endpoint tells its revision at that time.  0 asks only for its settings. */
@@ -240,6 +243,7 @@ typedef struct Outcome
 	uint64_t too_large;
 	uint64_t uncertain;
 	uint64_t remaining;
+	bool is_full;      /* the error is that the store is full */
 	bool was_split;    /* the server's limits are lower than planned */
 	const char *error; /* why the run has stopped early, or NULL */
 } Outcome;
@@ -310,6 +314,8 @@ extern void saved_finish(const Plan *plan, bool was_applied);
 
 /* If the writes would exceed the quota, ends the program, or warns in a preview. */
 extern void quota_check(Plan *plan, bool will_apply);
+/* Says how to make room.  Call it only with a saved source, because it advises a compaction. */
+extern const char *quota_advice(const Plan *plan, bool has_alarm);
 
 /* ==== apply.c ==== */
 

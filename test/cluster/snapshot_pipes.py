@@ -8,6 +8,7 @@ import gzip
 import hashlib
 import json
 import os
+import pty
 import random
 import shutil
 import signal
@@ -127,6 +128,34 @@ def test_other_pipes(store, ctl, tmp_path):
         ours.sendall(packed)
         ours.shutdown(socket.SHUT_WR)
         assert json.load(process.stdout)["hash"] == expected
+
+
+@pytest.mark.node(flags=["--bcrypt-cost=4"])
+@pytest.mark.parametrize("words", ["recover key-1 --snapshot /dev/stdin --apply", "put key-1"], ids=["recover", "put"])
+def test_input_is_no_password(store, tmp_path, words):
+    value = store.content()[b"key-1"]
+    (tmp_path / "input").write_bytes(saved(store) if "recover" in words else value)
+    (tmp_path / "password").write_text("sesame\n")
+    for setup in ("user add root:sesame", "auth enable"):
+        store.run(*setup.split())
+    store.client.log_in("root", "sesame")
+    argv = command(store, "--user=root", *words.split())
+    for options in ([], ["--password-file=/dev/stdin"]):
+        with open(tmp_path / "input", "rb") as file:
+            assert b"standard input carries" in run(argv + options, stdin=file, start_new_session=True, status=USAGE).stderr and file.tell() == 0
+
+    piped = ["sh", "-c", 'cat "$0" | "$@"', tmp_path / "input", *argv]
+    store.delete(b"key-1")
+    advised = run(piped, start_new_session=True, status=USAGE).stderr.decode().split()[-1]
+    run([*piped, advised.replace("FILE", str(tmp_path / "password"))], start_new_session=True)
+    assert store.content()[b"key-1"] == value
+
+    store.delete(b"key-1")
+    master, terminal = pty.openpty()
+    with open(master, "wb", buffering=0) as keyboard, open(terminal, "rb"):
+        keyboard.write(b"sesame\n")
+        run(["setsid", "--wait", "--ctty", *piped], stdin=terminal)
+    assert store.content()[b"key-1"] == value
 
 
 def test_bad_streams(store, ctl, tmp_path, seed):

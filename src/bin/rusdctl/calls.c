@@ -220,6 +220,9 @@ ctl_know_password(Access *access)
 {
 	if (access->jwt_token != NULL || access->user == NULL || access->password != NULL)
 		return;
+	reserve_input(access->connect.cacert, "the CA bundle");
+	reserve_input(access->connect.cert, "the certificate");
+	reserve_input(access->connect.key, "the private key");
 	/* Each later login needs the password, but our caller may release what ctl_alloc() returns. */
 	access->password = strdup(access->password_file != NULL ? read_password(access->password_file)
 															: ask_password(access->question));

@@ -231,8 +231,10 @@ extern void ctl_keep(ProtobufCMessage *answer); /* until then */
 extern bool is_etcdctl(void);
 /* Was it called as etcdutl?  Under this name it has only commands that work on files. */
 extern bool is_etcdutl(void);
+/* If `path` is standard input, no password is read from there.  `path` may be NULL. */
+extern void reserve_input(const char *path, const char *use);
 /*
- * Returns the next line of standard input.  If there is none, or if standard input is a terminal,
+ * Returns the next line of standard input.  If there is none, or if it is reserved or a terminal,
  * asks at the terminal without showing what is typed.  Ends the program if there is no terminal.
  */
 extern const char *ask_password(const char *question);

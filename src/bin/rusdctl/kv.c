@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/utils/utf8.h"
 #include "ctl.h"
@@ -289,6 +290,10 @@ kv_read_input(void)
 	size_t room = 1 << 16;
 	ProtobufCBinaryData all = {0, ctl_alloc(room)};
 
+	/* A pipe cannot be read again, so fail for a missing password first. */
+	reserve_input("/dev/stdin", "the value");
+	if (!isatty(STDIN_FILENO))
+		ctl_know_password(&ctl.access);
 	for (;;)
 	{
 		size_t n = fread(all.data + all.len, 1, room - all.len, stdin);

@@ -13,6 +13,7 @@
 #include <spawn.h>
 #include <stdarg.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <termios.h>
 #include <unistd.h>
@@ -240,15 +241,41 @@ take_unseen(int tty, const char *question)
 	return line;
 }
 
+/* What the command reads from standard input, or NULL if a password may come from there. */
+static const char *input_use;
+
+static bool
+is_standard_input(const char *path)
+{
+	struct stat named, input;
+
+	return path != NULL && stat(path, &named) == 0 && fstat(STDIN_FILENO, &input) == 0 &&
+		   named.st_dev == input.st_dev && named.st_ino == input.st_ino;
+}
+
+void
+reserve_input(const char *path, const char *use)
+{
+	if (is_standard_input(path) && !isatty(STDIN_FILENO))
+		input_use = use;
+}
+
 const char *
 ask_password(const char *question)
 {
-	const char *line = isatty(STDIN_FILENO) ? NULL : user_take_line(STDIN_FILENO);
+	const char *line =
+		isatty(STDIN_FILENO) || input_use != NULL ? NULL : user_take_line(STDIN_FILENO);
 	int tty;
 
 	if (line != NULL)
 		return line;
 	tty = open("/dev/tty", O_RDWR | O_CLOEXEC);
+	if (tty < 0 && input_use != NULL)
+		ctl_fail(
+			EXIT_BAD_ARGS,
+			"no password: standard input carries %s, and there is no terminal to prompt on: add "
+			"--password-file=FILE",
+			input_use);
 	if (tty < 0)
 		ctl_fail(EXIT_BAD_ARGS,
 				 "no password: none on standard input, and no terminal to prompt on");
@@ -261,9 +288,12 @@ ask_password(const char *question)
 const char *
 read_password(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	const char *line = NULL;
+	int fd;
 
+	if (input_use != NULL && is_standard_input(path))
+		ctl_fail(EXIT_BAD_ARGS, "--password-file %s: standard input carries %s", path, input_use);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd >= 0)
 	{
 		errno = 0;

@@ -372,6 +372,9 @@ run_recover(int argc, char **argv)
 	KeyFile *source;
 
 	check_options(argc);
+	reserve_input(given.snapshot, "the snapshot");
+	reserve_input(given.undo, "the undo file");
+	reserve_input(given.resume, "the saved source");
 	ctl_know_password(&ctl.access);
 	source = plan.is_undo           ? open_undo(&plan, &unsaved)
 			 : given.resume != NULL ? open_resumed(&plan)

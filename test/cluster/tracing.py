@@ -344,4 +344,4 @@ def test_tls_files_are_read_again(program, directory):
     os.remove(path)
     done = subprocess.run([program, "--check-config", "--data-dir", directory + "/data", *tracing_flags(collector.address)], env=os.environ | environment,
                           capture_output=True, text=True, check=True)
-    assert "later.crt" in done.stderr
+    assert [json.loads(line)["level"] for line in done.stderr.splitlines() if "later.crt" in line] == ["warn"] and "is valid" in done.stdout

@@ -118,9 +118,9 @@ tracer_security_load(TracerSecurity *security, bool is_quiet)
 	if (is_quiet)
 		return;
 	if (security->context == NULL)
-		log_error("cannot use the TLS settings in OTEL_EXPORTER_OTLP_*: no traces are exported "
-				  "until they are valid",
-				  LOG_TEXT("error", message));
+		log_warn("cannot use the TLS settings in OTEL_EXPORTER_OTLP_*: no traces are exported "
+				 "until they are valid",
+				 LOG_TEXT("error", message));
 	else if (*message != '\0')
 		log_warn("skipped a malformed PEM block", LOG_TEXT("for", "tracing"),
 				 LOG_TEXT("error", message));

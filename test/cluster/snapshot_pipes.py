@@ -115,6 +115,15 @@ def test_every_reader(ctl, program, tmp_path):
             assert len(outputs) == 1 and all(outputs), reader
 
 
+def test_gzip_with_padding(store, ctl):
+    plain = saved(store)
+    packed, expected = gzip.compress(plain, 1), hash_of(ctl, "/dev/stdin", data=plain)
+    for padding in (bytes(1), bytes(200_000)):
+        assert hash_of(ctl, "/dev/stdin", data=packed + padding) == expected
+        for bad in (packed + padding + b"x", packed + padding + packed, packed[:-9] + padding):
+            assert b"the gzip stream is" in run([ctl, "hashkv", "/dev/stdin"], bad, status=1).stderr
+
+
 def test_other_pipes(store, ctl, tmp_path):
     packed = saved(store, "--compress")
     expected = hash_of(ctl, "/dev/stdin", data=packed)

@@ -24,6 +24,7 @@ typedef struct Decoder
 	ZSTD_DCtx *zstd; /* NULL for gzip */
 	z_stream gzip;
 	bool is_between_frames;
+	bool is_in_padding;
 	const char *error;
 	size_t length;
 	uint8_t output[BUFFER_BYTES];
@@ -58,12 +59,26 @@ decode_zstd(Decoder *decoder, Bytes *input)
 	return ZSTD_isError(result) ? RUSD_DAMAGED : RUSD_OK;
 }
 
+/* Like gzip, accepts the zeros with which a tape or dd fills the last block. */
+static Status
+skip_padding(Decoder *decoder, Bytes *input)
+{
+	decoder->is_in_padding = true;
+	decoder->length = 0;
+	decoder->error = "data follows its padding";
+	while (input->length > 0 && input->data[0] == 0)
+		bytes_skip(input, 1);
+	return input->length == 0 ? RUSD_OK : RUSD_DAMAGED;
+}
+
 static Status
 decode_gzip(Decoder *decoder, Bytes *input)
 {
 	z_stream *stream = &decoder->gzip;
 	int result;
 
+	if (decoder->is_in_padding || (decoder->is_between_frames && input->data[0] == 0))
+		return skip_padding(decoder, input);
 	if (decoder->is_between_frames)
 		(void) inflateReset(stream);
 	stream->next_in = input->data;

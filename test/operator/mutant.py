@@ -188,7 +188,7 @@ class Mutant:
             name, url = self.value("--name"), self.value("--listen-peer-urls")
             subprocess.run([self.rusdctl, "snapshot", "restore", "--archive", self.value("--archive-remote"), "--data-dir", self.value("--data-dir"),
                             "--to-revision", self.value("--restore-to-revision"), "--bump-revision=1", "--mark-compacted", "--name", name,
-                            "--initial-cluster=%s=%s" % (name, url), "--initial-cluster-token=first", "--initial-advertise-peer-urls", url], check=True)
+                            "--initial-cluster=%s=%s" % (name, url), "--initial-cluster-token=restored", "--initial-advertise-peer-urls", url], check=True)
 
     def child_crashes(self) -> None:
         if "snapshot" in self.argv:

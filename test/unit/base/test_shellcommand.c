@@ -24,7 +24,8 @@ assert_arrives(const char *shell, const char *word)
 	shell_add_text(&inner, "", word);
 	shell_add(&outer, "%s -c", shell);
 	shell_add_text(&outer, "", shell_text(&inner));
-	assert_non_null(printed = popen(shell_text(&outer), "r"));
+	printed = popen(shell_text(&outer), "r"); /* NOLINT(cert-env33-c): the shell is under test */
+	assert_non_null(printed);
 	assert_int_equal(fread(output, 1, sizeof(output), printed), strlen(word) + 1);
 	assert_memory_equal(output, word, strlen(word));
 	assert_int_equal(pclose(printed), 0);

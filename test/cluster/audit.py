@@ -115,6 +115,8 @@ def test_killed(program: str, kills: int, seed: int) -> None:
                 wait_until(lambda done=done: count(writers) >= done + 200, "puts go on", 2 * PATIENCE)
                 kind = ["audit", "backend", "audit", "applier", "backend", "postmaster"][i % 6]
                 if kind == "postmaster":
+                    # The pipe would vanish with the postmaster if no logger had it.
+                    wait_until(lambda: node.of_kind("audit"), "the logger has restarted")
                     family = node.processes()
                     node.process.kill()
                     node.wait()

@@ -217,6 +217,9 @@ def names_stay(cluster: Cluster, ctl: str, path: str, seen: set[str]) -> None:
 
 @pytest.mark.cluster(count=2, seed=None)
 def test_names_stay(cluster, ctl):
+    # As in etcd, the counter of client requests has no series before the first.
+    done = run(ctl, "--endpoints", cluster.members["m0"].endpoint, "get", "key")
+    check(done.returncode == 0, done.stderr)
     seen = set()
     for path in sorted(glob.glob(os.path.join(HERE, "*", "names.txt"))):
         names_stay(cluster, ctl, path, seen)

@@ -30,7 +30,9 @@ PAGES = ("cluster.md", "backup.md", "disaster-recovery.md", "reference/tls.md", 
 WITNESS = "Two members and a witness"
 PIECE = re.compile(r"^<!-- test: kill ([a-z0-9 ]+) -->$|^```sh *([\w ]*)\n(.*?)^```$|^## ([^\n]*)$", re.M | re.S)
 SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
-WAIT = "until [ $(rusdctl endpoint status --cluster -w table | tee /dev/stderr | grep -v ' learner |' | grep -c ' ok |') = %s ]; do sleep 1; done"
+# With the tests' usual timeouts, a single poll would wait a minute for a member that is down.
+WAIT = "until [ $(RUSDCTL_DIAL_TIMEOUT=2s RUSDCTL_COMMAND_TIMEOUT=5s rusdctl endpoint status --cluster -w table | " \
+       "grep -v ' learner |' | grep -c ' ok |') = %s ]; do sleep 1; done"
 VOTERS = {"the member is": 1, "both members are": 2, "all members are": 3}
 
 # Nothing shows for how long the voters have been connected.  So, as cluster.md advises, a change is repeated after this one refusal.

@@ -258,7 +258,8 @@ audit_lines(const char packet[AUDIT_PACKET_BYTES], uint64_t wall_ns, char text[A
  * again until a write has succeeded.
  */
 
-#define SEND_TIMEOUT_MS 1000
+/* Longer than the postmaster may take to restart a logger, which is just over a second. */
+#define SEND_TIMEOUT_MS 3000
 
 static struct
 {

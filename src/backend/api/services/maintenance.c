@@ -349,7 +349,6 @@ alarm_answer(RpcCall *call)
 	Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
 	Etcdserverpb__ResponseHeader header;
 	uint32_t type = (uint32_t) request->alarm;
-	bool changed = call->state != NULL;
 	SharedSnapshot *shared;
 	AlarmList list;
 	uint32_t found = 0;
@@ -359,10 +358,7 @@ alarm_answer(RpcCall *call)
 	if (status != RUSD_OK)
 		return status;
 	list.count = 0;
-	if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
-		status = store_alarms(&shared->snapshot, list.stored, ALARMS_MAX, &found);
-	else if (changed)
-		maintenance_add_alarm(&list, request->memberid, type);
+	status = store_alarms(&shared->snapshot, list.stored, ALARMS_MAX, &found);
 	if (status != RUSD_OK)
 		return status;
 	/* The type NONE means all of them (MAINT-2). */
@@ -379,12 +375,25 @@ alarm_answer(RpcCall *call)
 static Status
 alarm_replied(RpcCall *call, const Reply *reply)
 {
+	const Etcdserverpb__AlarmRequest *request = call->request;
+	Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+	Etcdserverpb__ResponseHeader header;
+	AlarmList list;
+
+	if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET)
+		return call_go_on(call, alarm_answer);
+	list.count = 0;
 	/*
 	 * The answer names the alarm if the alarm is active, or was active until this request (MAINT-3,
 	 * MAINT-4).
 	 */
-	call->state = reply->value != 0 ? call : NULL;
-	return call_go_on(call, alarm_answer);
+	if (reply->value != 0)
+		maintenance_add_alarm(&list, request->memberid, (uint32_t) request->alarm);
+	header_fill_at(call->rpc, &header, reply->revision);
+	response.header = &header;
+	response.n_alarms = list.count;
+	response.alarms = list.pointers;
+	return call_answer_message(call, &response.base);
 }
 
 Status

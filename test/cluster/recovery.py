@@ -133,7 +133,10 @@ def site(options, top):
 
 
 def has_stored_backup(member):
-    return member.metrics()["rusd_archive_revision"] > 0 and not any(pathlib.Path(member.stored, "archive").glob("*.db*"))
+    """With a short interval and a slow rclone, a later backup is always staged.  But the first file that is stored is a backup [archive-11]."""
+    metrics = member.metrics()
+    is_staged = any(pathlib.Path(member.stored, "archive").glob("*.db*"))
+    return metrics["rusd_archive_revision"] > 0 and (metrics['rusd_archive_files_total{result="archived"}'] > 0 or not is_staged)
 
 
 def started(site, *flags, count=1):
@@ -141,7 +144,7 @@ def started(site, *flags, count=1):
     pods.begin(count)
     # Several members may store the first backup, and the local backend of rclone 1.60 overwrites it in place.
     for m in pods.all if count > 1 else ():
-        wait_until(lambda: has_stored_backup(m), "%s has no backup left to store" % m.name, every=0.1)  # noqa: B023
+        wait_until(lambda: has_stored_backup(m), "%s has stored its first backup" % m.name, every=0.1)  # noqa: B023
     pods.backed_up(1)
     return pods
 

@@ -11,6 +11,7 @@ import contextlib
 import itertools
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -459,6 +460,9 @@ def test_changes_of_members(options) -> None:
             shutil.rmtree(os.path.join(witness.directory, name))
         witness.start()
         wait_until(lambda: LOST in errors_of(leader), "a lost record is told", every=0.1)
+        report = [options.ctl, "--endpoints", leader.endpoint, "report"]
+        wait_until(lambda: re.search("<li>.* logged .*: found a problem with the witness", subprocess.run(report, capture_output=True, text=True).stdout),
+                   "the report has it among its findings", every=0.5)
         remove(leader, old)
         give_witness(cluster, witness.url)
         check(witness_id(leader) != old, "the new witness has the id of the old one")

@@ -277,6 +277,16 @@ typedef struct MemberErrors
 	const char *unfit;   /* the first that makes it unfit to serve although reads work, or NULL */
 } MemberErrors;
 
+/* The log warnings that show a witness voting, or unable to. */
+typedef enum WitnessWarning
+{
+	WARNING_SERVES_ALONE,
+	WARNING_AWAITS_MEMBER,
+	WARNING_WITNESS_AWAY,
+	WARNING_WITNESS_PROBLEM,
+	WARNING_OTHER
+} WitnessWarning;
+
 /* Returns the row of errlist.h for a text from any version of rusd or etcd, or RUSD_OK. */
 extern Status server_status(const char *message);
 /* As in etcdctl, etcd's named errors keep their text, and others begin with their gRPC code. */
@@ -284,6 +294,7 @@ extern CtlError ctl_rpc_error(int code, const char *message);
 /* Appends the text of another endpoint's error, unless it is a repetition. */
 extern void ctl_error_append(CtlError *error, const CtlError *other);
 extern MemberErrors member_errors(const Etcdserverpb__StatusResponse *response);
+extern WitnessWarning witness_warning(const char *message);
 
 /* ==== calls.c ==== */
 

@@ -9,6 +9,7 @@
 #include "rusd_fe.h"
 
 #include "base/ipc/condition.h"
+#include "base/utils/knowntexts.h"
 #include "ctl.h"
 
 static bool
@@ -106,13 +107,28 @@ member_errors(const Etcdserverpb__StatusResponse *response)
 		found.is_ill |= is_own && server_status(error) != RUSD_NO_LEADER;
 		found.has_nospace |= is_nospace;
 		found.has_own_nospace |= is_nospace && has_prefix(error, "memberID:") && is_own;
-		found.is_disk_full |= has_prefix(error, "its disk is full");
-		found.is_full |= has_prefix(error, "full: ");
-		found.is_degraded |= has_prefix(error, "full: what exists goes on");
+		found.is_disk_full |= has_prefix(error, TEXT_DISK_FULL);
+		found.is_full |= has_prefix(error, TEXT_FULL);
+		found.is_degraded |= has_prefix(error, TEXT_FULL_SERVES);
 		if (found.witness == NULL && has_prefix(error, "the witness "))
 			found.witness = error;
 		if (found.unfit == NULL && is_unfit(error))
 			found.unfit = error;
 	}
 	return found;
+}
+
+/* Each second text is that of release 5079c60. */
+WitnessWarning
+witness_warning(const char *message)
+{
+	if (has_prefix(message, TEXT_SERVES_ALONE))
+		return WARNING_SERVES_ALONE;
+	if (has_prefix(message, TEXT_AWAITS_MEMBER) || has_prefix(message, "waiting for a member, "))
+		return WARNING_AWAITS_MEMBER;
+	if (has_prefix(message, TEXT_WITNESS_AWAY))
+		return WARNING_WITNESS_AWAY;
+	if (has_prefix(message, TEXT_WITNESS_PROBLEM) || has_prefix(message, "the witness has lost"))
+		return WARNING_WITNESS_PROBLEM;
+	return WARNING_OTHER;
 }

@@ -387,15 +387,10 @@ print_key_count(void)
 			   usage->header->revision);
 }
 
-/* Prefixes of the log messages that show a witness voting, or unable to. */
-static const char *const witness_messages[] = {
-	"this member serves alone", "waiting for a member, which", "the witness does not answer",
-	"the witness has lost"};
-
 static void
 print_witness_findings(const ReportMember *member)
 {
-	for (size_t i = 0; i < lengthof(witness_messages); i++)
+	for (WitnessWarning kind = 0; kind < WARNING_OTHER; kind++)
 	{
 		const Rusdpb__FiguresWarning *last = NULL;
 		uint64_t lines = 0;
@@ -405,7 +400,7 @@ print_witness_findings(const ReportMember *member)
 		{
 			const Rusdpb__FiguresWarning *warning = member->stats->warnings[k];
 
-			if (strncmp(warning->message, witness_messages[i], strlen(witness_messages[i])) != 0)
+			if (witness_warning(warning->message) != kind)
 				continue;
 			lines += warning->lines;
 			last = warning;

@@ -120,6 +120,29 @@ status_responses_are_classified(void **state)
 	assert_non_null(reported("waiting for a snapshot from the leader; other advice").unfit);
 }
 
+static void
+released_warnings_are_recognized(void **state)
+{
+	static const struct
+	{
+		const char *text;
+		WitnessWarning kind;
+	} warnings[] = {
+		{"this member serves alone: new writes are on its disk only", WARNING_SERVES_ALONE},
+		{"waiting for a member, which may have answered writes that this one lacks",
+		 WARNING_AWAITS_MEMBER},
+		{"waiting for a member that may have acknowledged writes which this member lacks",
+		 WARNING_AWAITS_MEMBER},
+		{"the witness does not answer", WARNING_WITNESS_AWAY},
+		{"found a problem with the witness", WARNING_WITNESS_PROBLEM},
+		{"waiting for ReadIndex response took too long, retrying", WARNING_OTHER},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(warnings); i++)
+		assert_int_equal(witness_warning(warnings[i].text), warnings[i].kind);
+}
+
 int
 main(void)
 {
@@ -130,6 +153,7 @@ main(void)
 		cmocka_unit_test(fragments_and_quotations_are_not_recognized),
 		cmocka_unit_test(texts_are_those_of_etcdctl),
 		cmocka_unit_test(status_responses_are_classified),
+		cmocka_unit_test(released_warnings_are_recognized),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,6 +16,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/work.h"
 #include "base/utils/config.h"
+#include "base/utils/knowntexts.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/export/export.h"
 #include "etcdformat/ids/ids.h"
@@ -463,20 +464,19 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 		{(control->ills & ILL_APPLY) != 0, "applying stands still"},
 		{(control->ills & ILL_PAGES) != 0, "reading pages stands still"},
 		{(control->ills & ILL_POSTMASTER) != 0, "the postmaster is stalled"},
-		{shm_disk_is_full(shm), "its disk is full"},
-		/* rusdctl usage looks for these two. */
-		{full == FULL_SERVES, "full: what exists goes on"},
-		{full == FULL_STOPS, "full: only what frees space goes on"},
+		{shm_disk_is_full(shm), TEXT_DISK_FULL},
+		{full == FULL_SERVES, TEXT_FULL_SERVES},
+		{full == FULL_STOPS, TEXT_FULL_STOPS},
 		{atomic_load_explicit(&shm->requests->audit_fails, memory_order_relaxed) != 0,
 		 status_text(RUSD_AUDIT_FAILS)},
 		{atomic_load_explicit(&shm->root->follows, memory_order_relaxed) != 0,
 		 status_text(RUSD_FOLLOWING)},
-		{control->holds_witness != 0, "this member serves alone: new writes are on its disk only"},
+		{control->holds_witness != 0, TEXT_SERVES_ALONE},
 		{control->asked_witness != 0 && control->holds_witness == 0,
 		 "this member has asked for the vote of the witness: the other one may not be able to take "
 		 "over"},
 		{waits, text->awaited},
-		{has_witness && witness.is_away, "the witness does not answer"},
+		{has_witness && witness.is_away, TEXT_WITNESS_AWAY},
 	};
 
 	if (waits)

@@ -12,6 +12,7 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
 #include "base/port/fault.h"
+#include "base/utils/knowntexts.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 #include "etcdformat/ids/ids.h"
@@ -158,8 +159,7 @@ static void
 tell_alone(const ControlState *control)
 {
 	if (control->holds_witness)
-		log_warn("this member serves alone: new writes are on its disk only",
-				 LOG_ID("local-member-id", control->member_id),
+		log_warn(TEXT_SERVES_ALONE, LOG_ID("local-member-id", control->member_id),
 				 LOG_UNSIGNED("term", control->term));
 	else
 		log_info("this member no longer serves alone",

@@ -36,6 +36,7 @@
 #include "base/ipc/root.h"
 #include "base/port/largestatic.h"
 #include "base/utils/advice.h"
+#include "base/utils/knowntexts.h"
 #include "base/utils/log.h"
 #include "network/sandbox/confine.h"
 #include "peer_int.h"
@@ -316,12 +317,12 @@ report_condition(const WitnessClient *client, Condition condition, bool is_raise
 	if (is_raised && !condition_raise(my_area, condition, detail))
 		return;
 	if (is_raised && condition == CONDITION_WITNESS_NOT_PROMOTED)
-		log_warn("found a problem with the witness", LOG_ID("witness-id", client->witness_id),
+		log_warn(TEXT_WITNESS_PROBLEM, LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("problem", text),
 				 LOG_TEXT("promote-command",
 						  advice_for_member(ADVICE_BUFFER, "member promote", client->witness_id)));
 	else if (is_raised)
-		log_warn("found a problem with the witness", LOG_ID("witness-id", client->witness_id),
+		log_warn(TEXT_WITNESS_PROBLEM, LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("problem", text),
 				 LOG_TEXT("error", condition == CONDITION_WITNESS_READ_ONLY ? client->error : ""));
 	else if (condition_clear(my_area, condition))
@@ -386,8 +387,8 @@ report_awaited_member(WitnessClient *client, uint64_t member_id)
 {
 	atomic_store_explicit(&my_area->witness_names, member_id, memory_order_relaxed);
 	if (member_id != 0 && member_id != client->logged_awaited_member)
-		log_warn("waiting for a member that may have acknowledged writes which this member lacks",
-				 LOG_ID("remote-peer-id", member_id), LOG_ID("witness-id", client->witness_id));
+		log_warn(TEXT_AWAITS_MEMBER, LOG_ID("remote-peer-id", member_id),
+				 LOG_ID("witness-id", client->witness_id));
 	client->logged_awaited_member = member_id;
 }
 
@@ -404,7 +405,7 @@ report_reachability(WitnessClient *client, bool has_responded)
 			log_info("the witness is reachable again", LOG_ID("witness-id", client->witness_id));
 	}
 	else if (!client->logged_unreachable && !stop_requested)
-		log_warn("the witness does not answer", LOG_ID("witness-id", client->witness_id),
+		log_warn(TEXT_WITNESS_AWAY, LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("error", client->error));
 	client->logged_unreachable = !has_responded;
 }

@@ -105,7 +105,9 @@ def browse(browser: str, page: str, width: int, directory: str) -> str:
     shown = subprocess.run([*without_network(), browser, *flags, "--enable-logging=stderr", "--log-net-log=" + log, "--dump-dom", "file://" + page], capture_output=True, text=True,
                            timeout=2 * PATIENCE)
     check(shown.returncode == 0, shown.stderr[-2000:])
-    check("CONSOLE" not in shown.stderr, "the browser complains: %s" % re.findall(r".*CONSOLE.*", shown.stderr))
+    # The browser's own pages write to the same console.
+    complaints = [line for line in re.findall(r".*CONSOLE.*", shown.stderr) if not re.search(r", source: chrome://\S* \(\d+\)$", line)]
+    check(not complaints, "the browser complains: %s" % complaints)
     with open(log) as f:
         asked = {url for url in re.findall(r'"url":"(https?://[^"]*)"', f.read()) if not re.match(r"https?://[a-z0-9.-]*\.(google|googleapis)\.com/", url)}
     check(not asked, "the page makes the browser ask for %s" % asked)

@@ -15,7 +15,7 @@ UNIT_TESTS += test_http1_parser
 test_http1_parser_OBJS := src/backend/network/net/http1_parser.o
 UNIT_TESTS += test_json
 # They share a client; test_http1 has none, and links the same of the server.
-NET_TESTS := test_net test_net_grpc test_net_headers test_net_streams test_net_requests test_net_pings test_net_resets
+NET_TESTS := test_net test_net_grpc test_net_headers test_net_streams test_net_requests test_net_pings test_net_resets test_net_turns
 UNIT_TESTS += $(NET_TESTS)
 $(foreach test,$(NET_TESTS),$(eval $(test)_OBJS = $$(test_http1_OBJS)) \
 	$(eval $(test)_EXTRA := test/unit/fixtures/net_peer.o test/unit/fixtures/check_failed.o))

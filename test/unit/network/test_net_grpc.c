@@ -283,55 +283,6 @@ small_answer_overtakes_large_ones(void **state)
 	assert_source_bytes(streams[1], 1000000);
 }
 
-/* [net-9] Each short response is replaced at once, as by the workers of a busy client. */
-static void
-long_and_new_responses_share_the_link(void **state)
-{
-	enum
-	{
-		LONG_BYTES = 1000000,
-		WORKERS = 50
-	};
-	static const char value[3000];
-	static uint8_t out[20000];
-	static TestSource source; /* after a failure, tear_down() closes it */
-	PeerStream *workers[WORKERS] = {0};
-	PeerStream *list;
-	size_t short_bytes = 0;
-
-	(void) state;
-	source = make_source(LONG_BYTES);
-	peer->on_call = keep_call;
-	peer_init(peer, NULL);
-	nghttp2_session_set_local_window_size(peer->client, 0, 0, 1 << 24);
-	list = peer_unary(peer, "x", 1);
-	nghttp2_session_set_local_window_size(peer->client, 0, list->id, 1 << 24);
-	peer_pump(peer);
-	net_call_reply(kept, LONG_BYTES, &source.source);
-	peer->on_call = NULL;
-	peer->deaf = true;
-	while (!list->closed && short_bytes < 2 * LONG_BYTES)
-	{
-		size_t length;
-
-		for (int i = 0; i < WORKERS; i++)
-		{
-			if (workers[i] != NULL && !workers[i]->closed)
-				continue;
-			short_bytes += workers[i] != NULL ? workers[i]->length : 0;
-			workers[i] = peer_unary(peer, value, sizeof(value));
-		}
-		length = net_session_send(peer->server, out, sizeof(out));
-		assert_int_equal(nghttp2_session_mem_recv(peer->client, out, length), length);
-	}
-	/* The first requests arrive before anything waits, so they all have their turn at once. */
-	assert_in_range(short_bytes, LONG_BYTES - WORKERS * sizeof(value),
-					LONG_BYTES + WORKERS * sizeof(value));
-	assert_source_bytes(list, LONG_BYTES);
-	peer->deaf = false;
-	peer_pump(peer);
-}
-
 static void
 connection_lost_closes_everything(void **state)
 {
@@ -1039,7 +990,6 @@ main(void)
 		TEST(source_may_have_nothing_for_a_while),
 		TEST(source_that_fails_resets_the_stream),
 		TEST(small_answer_overtakes_large_ones),
-		TEST(long_and_new_responses_share_the_link),
 		TEST(connection_lost_closes_everything),
 		TEST(unknown_method_is_refused_with_its_text),
 		TEST(path_with_a_nul_is_malformed),

@@ -429,6 +429,12 @@ def test_three_become_two(options) -> None:
         writers.all_is_there(cluster.members.values())
 
 
+def reports_problem(options: argparse.Namespace, member: Member) -> bool:
+    page = subprocess.run([options.ctl, "--endpoints", member.endpoint, "report"], capture_output=True, text=True).stdout
+    check("in the logs" in page, "the report has no findings")
+    return bool(re.search("<li>.* logged .*: found a problem with the witness", page))
+
+
 def test_changes_of_members(options) -> None:
     """What would leave the cluster without its safety is refused.  A witness that has lost its record does not vote until it is added anew."""
     with Witness(options.witness) as witness, two(options.server, witness.url, election_ms=FAILOVER_MS) as cluster:
@@ -454,15 +460,14 @@ def test_changes_of_members(options) -> None:
         asked = leader.metrics()["rusd_witness_requests_total"] - before
         check(asked < 50, "the witness was asked %d times for 500 writes" % asked)
         client.close()
+        check(not reports_problem(options, leader), "adding a witness counts as a problem")
         # The witness loses everything.  It is found out without a failure, and then it counts as away.
         witness.kill()
         for name in os.listdir(witness.directory):
             shutil.rmtree(os.path.join(witness.directory, name))
         witness.start()
         wait_until(lambda: LOST in errors_of(leader), "a lost record is told", every=0.1)
-        report = [options.ctl, "--endpoints", leader.endpoint, "report"]
-        wait_until(lambda: re.search("<li>.* logged .*: found a problem with the witness", subprocess.run(report, capture_output=True, text=True).stdout),
-                   "the report has it among its findings", every=0.5)
+        wait_until(lambda: reports_problem(options, leader), "the report has it among its findings", every=0.5)
         remove(leader, old)
         give_witness(cluster, witness.url)
         check(witness_id(leader) != old, "the new witness has the id of the old one")

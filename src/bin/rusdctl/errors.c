@@ -110,7 +110,7 @@ member_errors(const Etcdserverpb__StatusResponse *response)
 		found.is_disk_full |= has_prefix(error, TEXT_DISK_FULL);
 		found.is_full |= has_prefix(error, TEXT_FULL);
 		found.is_degraded |= has_prefix(error, TEXT_FULL_SERVES);
-		if (found.witness == NULL && has_prefix(error, "the witness "))
+		if (found.witness == NULL && has_prefix(error, TEXT_WITNESS))
 			found.witness = error;
 		if (found.unfit == NULL && is_unfit(error))
 			found.unfit = error;
@@ -118,7 +118,7 @@ member_errors(const Etcdserverpb__StatusResponse *response)
 	return found;
 }
 
-/* Each second text is that of release 5079c60. */
+/* The literals are the wording of release 5079c60. */
 WitnessWarning
 witness_warning(const char *message)
 {

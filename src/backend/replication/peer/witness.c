@@ -317,7 +317,7 @@ report_condition(const WitnessClient *client, Condition condition, bool is_raise
 	if (is_raised && !condition_raise(my_area, condition, detail))
 		return;
 	if (is_raised && condition == CONDITION_WITNESS_NOT_PROMOTED)
-		log_warn(TEXT_WITNESS_PROBLEM, LOG_ID("witness-id", client->witness_id),
+		log_warn("the witness is not promoted yet", LOG_ID("witness-id", client->witness_id),
 				 LOG_TEXT("problem", text),
 				 LOG_TEXT("promote-command",
 						  advice_for_member(ADVICE_BUFFER, "member promote", client->witness_id)));

@@ -47,7 +47,9 @@ ROWS = [
     ("bad-advice", "advice_lacks_directory", "members=1 state=new archive=yes: audit; wipe m1; recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
-    ("repeated", "restored_standby_never_bumps", "members=1 state=new standby=archived: follow; crash m1; switch lost; restore-standby; switch lost"),
+    # The target must follow the first copy, or the restored standby may lack the users and refuse its promotion.
+    ("repeated", "restored_standby_never_bumps",
+     "members=1 state=new standby=archived: follow; write; compare; crash m1; switch lost; restore-standby; switch lost"),
     ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
     ("not-started", "first_start_refused", "members=1 state=new: write"),
     ("not-started", "first_start_refused", "members=1 state=auto: write"),

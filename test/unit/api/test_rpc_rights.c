@@ -748,7 +748,8 @@ test_watches_share_read_indexes(void **state)
 	change_auth(AUTH_USER_DELETE, 0, "plain", "", "");
 	put_and_publish();
 	expect_watch_messages(clients[0], "");
-	for (; answer_read_index(RUSD_OK, 0); pass())
+	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
+	for (; answer_read_index(RUSD_OK, fixture->index); pass())
 		rounds++;
 	assert_int_equal(rounds, 2);
 	for (size_t i = 0; i < lengthof(clients); i++)
@@ -762,7 +763,7 @@ static void
 test_watch_revoked_elsewhere(void **state)
 {
 	Client *client = begin_watch("reader", 1);
-	uint64_t applied = atomic_load(&fixture->shm->positions->applied_index);
+	uint64_t applied = fixture->index;
 
 	(void) state;
 	assert_true(answer_read_index(RUSD_OK, applied + 1));
@@ -772,6 +773,23 @@ test_watch_revoked_elsewhere(void **state)
 	atomic_store(&fixture->shm->positions->applied_index, applied + 1);
 	expect_watch_messages(client, "X");
 	assert_int_equal(rpc->oldest->watches, 0);
+	call_end(client);
+}
+
+/* WATCH-8: the revocation follows the read index, but is applied before that arrives. */
+static void
+test_watch_revoked_after_creation(void **state)
+{
+	Client *client = begin_watch("reader", 0);
+	uint64_t applied = fixture->index;
+
+	(void) state;
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_and_publish();
+	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
+	assert_true(answer_read_index(RUSD_OK, applied));
+	expect_watch_messages(client, "E");
 	call_end(client);
 }
 
@@ -1197,7 +1215,8 @@ check_watch_with_an_outdated_jwt(AuthAction action, const char *name, bool survi
 	expect_watch_messages(client, "C");
 	change_auth(action, 0, name, "", "");
 	publish();
-	assert_true(answer_read_index(RUSD_OK, 0));
+	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
+	assert_true(answer_read_index(RUSD_OK, fixture->index));
 	pass();
 	if (survives)
 		expect_watch_messages(client, "E");
@@ -1340,6 +1359,7 @@ main(void)
 		TEST_USERS(test_taken_away_elsewhere),
 		TEST_USERS(test_watches_share_read_indexes),
 		TEST_USERS(test_watch_revoked_elsewhere),
+		TEST_USERS(test_watch_revoked_after_creation),
 		TEST_USERS(test_progress_waits_for_withheld_events),
 		TEST_USERS(test_short_watches),
 		TEST_USERS(test_watch_without_a_leader),

@@ -71,7 +71,8 @@ confirm_next(WatchHub *hub, Status *verdict)
 	if (likely(oldest == NULL))
 		return NULL;
 	*verdict = confirm_await_index(hub, oldest);
-	if (*verdict == RUSD_OK)
+	/* If the permitting state was new enough, later revocations do not count (WATCH-8). */
+	if (*verdict == RUSD_OK && hub->confirmation.read_index > oldest->wish.permitted_index)
 		*verdict = confirm_permission(oldest);
 	if (*verdict == RUSD_AGAIN && rpc->now_ns - oldest->created_ns >= rpc->request_limit_ns)
 		*verdict = RUSD_TIMEOUT;

@@ -145,7 +145,10 @@ watch_admit(WatchStream *stream, WatchWish *wish)
 	wish->unconfirmed_mark = is_local ? 0 : call->verdict.mark;
 	wish->unconfirmed_tag = call->verdict.tag;
 	if (status == RUSD_OK)
+	{
+		wish->permitted_index = shared->snapshot.root.applied_index;
 		status = budgets_admit_watch(call, is_retry);
+	}
 	if (status == RUSD_BUDGET_BUSY && !is_retry)
 	{
 		stream->retry_ns = call->rpc->now_ns + BUDGET_WAIT_NS;

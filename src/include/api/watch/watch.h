@@ -113,6 +113,7 @@ typedef struct WatchWish
 	uint8_t unconfirmed_tag; /* the auth_tag() that belongs to unconfirmed_mark */
 	/* The auth_mark() of the local state that has permitted it.  0: it needs no confirmation. */
 	uint32_t unconfirmed_mark;
+	uint64_t permitted_index; /* the applied index of that state */
 } WatchWish;
 
 struct Watch

@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import ssl
+import time
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ import pytest
 import transfer
 from certs import Authority
 from cluster import Cluster
-from links import all_links, incoming, tls_flags, wait_condition
+from links import STALL, all_links, incoming, tls_flags, wait_condition, wait_past
 from node import PATIENCE, Client, Node, Tls, alive, standing_still, wait_until
 from tls import join_files, refusal, replace, serial_of, serial_shown
 from witness import FAILOVER_MS, Witness, two, wait_well
@@ -90,6 +91,22 @@ def test_revoked_after_renewal(program, directory, has_pair, name):
         issue(ca, name)
         cluster.all_write(b"readmitted")
         cluster.hashes_agree()
+
+
+def test_revoked_before_the_scan(program, directory):
+    """[peer-12] The link that must bar m2 first runs after another one has found the certificate."""
+    ca = Authority(directory, "ca")
+    with three(program, ca, has_pair=True) as cluster:
+        cluster.lead("m0")
+        all_links(cluster)
+        _, follower, revoked = cluster.members.values()
+        scanner, = follower.titled("entries to %x" % revoked.told_status().header.member_id)
+        with standing_still(scanner):
+            current = issue(ca, "m2-client")
+            wait_until(lambda: sum(MOVED in line for line in revoked.log()) == 4, "the links of m2 move", every=0.2)
+            ca.revoke(current)
+            wait_past(time.time() + STALL)
+        check_cut_off(cluster)
 
 
 def test_revoked_before_the_move(program, directory):

@@ -9,7 +9,8 @@
  *
  * A member may have other connections, with an earlier certificate or the other one of its pair.  So
  * the entries link to it also bars the member as a whole while its newest server or client
- * certificate is revoked [peer-12].
+ * certificate is revoked [peer-12].  A connection is the only evidence of whose certificate that is,
+ * so it stays open until that link has seen it.
  *
  * src/backend/replication/peer/revocation.c
  */
@@ -37,6 +38,7 @@ typedef struct Presented
 
 static uint64_t own_digest;            /* 0 without a CRL or a TLS connection */
 static uint64_t admitted_member;       /* 0 without a CRL, or until the connection carries data */
+static uint64_t attributed_ns;         /* when link_subject was stored */
 static Presented as_server, as_client; /* of the member that this process dials */
 
 /* Never 0. */
@@ -65,6 +67,7 @@ void
 peer_revocation_attribute(uint64_t member_id)
 {
 	atomic_store(&my_area->link_subject, member_id);
+	attributed_ns = clock_os.monotonic_ns(&clock_os);
 }
 
 void
@@ -95,7 +98,10 @@ update_presented(Presented *known, const Presented *newest)
 	/* Another link's scan may have closed the connection already. */
 	known->is_revoked |= is_listed(known->serials);
 	if (!known->is_revoked || newest->secured_ns > known->secured_ns)
+	{
 		*known = *newest;
+		known->is_revoked = is_listed(known->serials);
+	}
 }
 
 static void
@@ -116,44 +122,84 @@ publish_bar(uint64_t member_id, uint64_t now_ns)
 				 LOG_ID("remote-peer-id", member_id));
 }
 
+/* Finds the member's newest open connection in each role. */
+static void
+find_newest(uint64_t member_id, Presented *server, Presented *client)
+{
+	*server = *client = (Presented){0};
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	{
+		const BackendArea *area = my_shm->areas[slot];
+		Presented seen = {0}, *newest;
+
+		if (atomic_load(&my_shm->heads[slot].state) != SLOT_LIVE)
+			continue;
+		newest = atomic_load(&my_shm->heads[slot].link) == LINK_ACCEPTED ? client : server;
+		seen.secured_ns = atomic_load(&area->link_secured_ns);
+		if (atomic_load(&area->link_subject) != member_id)
+			continue;
+		memcpy(seen.serials, area->link_serials, SERIALS_BYTES);
+		if (seen.secured_ns > newest->secured_ns &&
+			seen.secured_ns <= clock_os.monotonic_ns(&clock_os) &&
+			seen.secured_ns == atomic_load(&area->link_secured_ns))
+			*newest = seen;
+	}
+}
+
+static void
+publish_revoked(uint64_t now_ns)
+{
+	uint64_t revoked[LINK_SLOTS];
+	uint8_t serials[SERIALS_BYTES];
+	uint32_t count = 0;
+
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	{
+		if (atomic_load(&my_shm->heads[slot].state) != SLOT_LIVE)
+			continue;
+		memcpy(serials, my_shm->areas[slot]->link_serials, SERIALS_BYTES);
+		if (is_listed(serials))
+			revoked[count++] = digest_serials(serials);
+	}
+	atomic_store(&my_area->link_revoked, count == 0 ? 0 : revoked[now_ns / ROTATION_NS % count]);
+}
+
 void
 peer_revocation_scan(uint64_t now_ns)
 {
 	static uint64_t due_ns;
-	uint64_t revoked[LINK_SLOTS], member_id;
+	uint64_t member_id;
 	Presented server, client;
-	uint32_t count = 0;
 
 	if (*config.peer_crl_file == '\0' || now_ns < due_ns)
 		return;
 	due_ns = now_ns + INTERVAL_NS;
 	member_id = atomic_load(&my_shm->heads[my_slot].member_id);
-	server = client = (Presented){0};
+	find_newest(member_id, &server, &client);
+	/* In this order, the CRL is at least as new as any that has closed a missing connection. */
 	(void) tls_contexts_look();
-	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
-	{
-		const BackendArea *area = my_shm->areas[slot];
-		Presented seen, *newest;
-		uint64_t subject;
-
-		if (atomic_load(&my_shm->heads[slot].state) != SLOT_LIVE)
-			continue;
-		newest = atomic_load(&my_shm->heads[slot].link) == LINK_ACCEPTED ? &client : &server;
-		seen.secured_ns = atomic_load(&area->link_secured_ns);
-		subject = atomic_load(&area->link_subject);
-		memcpy(seen.serials, area->link_serials, SERIALS_BYTES);
-		seen.is_revoked = is_listed(seen.serials);
-		if (seen.is_revoked)
-			revoked[count++] = digest_serials(seen.serials);
-		if (subject == member_id && seen.secured_ns > newest->secured_ns &&
-			seen.secured_ns <= clock_os.monotonic_ns(&clock_os) &&
-			seen.secured_ns == atomic_load(&area->link_secured_ns))
-			*newest = seen;
-	}
 	update_presented(&as_server, &server);
 	update_presented(&as_client, &client);
 	publish_bar(member_id, now_ns);
-	atomic_store(&my_area->link_revoked, count == 0 ? 0 : revoked[now_ns / ROTATION_NS % count]);
+	publish_revoked(now_ns);
+	atomic_store(&my_area->link_scanned_ns, now_ns);
+}
+
+/* Has the entries link to this connection's member yet to see it? */
+static bool
+awaits_scan(void)
+{
+	uint64_t subject = atomic_load(&my_area->link_subject);
+
+	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&my_shm->layout); slot++)
+	{
+		const SlotHead *head = &my_shm->heads[slot];
+
+		if (atomic_load(&head->state) == SLOT_LIVE && atomic_load(&head->link) == LINK_ENTRIES &&
+			atomic_load(&head->member_id) == subject)
+			return atomic_load(&my_shm->areas[slot]->link_scanned_ns) <= attributed_ns;
+	}
+	return false;
 }
 
 /* Are this connection's certificates revoked, or is the member barred?  `member_id` may be 0. */
@@ -193,7 +239,7 @@ peer_is_revoked(void)
 	if ((own_digest == 0 && admitted_member == 0) ||
 		(now_ns = clock_os.monotonic_ns(&clock_os)) < due_ns)
 		return false;
-	if (!is_excluded(admitted_member))
+	if (!is_excluded(admitted_member) || awaits_scan())
 	{
 		due_ns = now_ns + INTERVAL_NS;
 		return false;

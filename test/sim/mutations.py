@@ -33,8 +33,9 @@ def test_core(build, run_tap):
 
 
 @pytest.mark.parametrize("name, where", [row for row in ROWS if ":" in row[1]])
-def test_by_unit_test(build, name, where):
+def test_by_unit_test(build, monkeypatch, name, where):
     """The unit test fails with the mutation, and passes without it."""
+    monkeypatch.delenv("SEED", raising=False)       # the default seeds reach each mutation, and others may not
     program, test = where.split(":")
     command = [build + "-faults/test/unit/" + program]
     assert re.search(r"^not ok \d+ - %s$" % test, run(command, ONLY_TEST=test, FAULT=name).stdout, re.M)

@@ -10,9 +10,9 @@ build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)
 PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
 quick-programs: all unit-programs
-server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(RELEASES) $(if $(SANITIZE),,$(BUILD)/static.tar)
+server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
+world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: quick-programs server-programs test-programs world-programs large-programs
 
@@ -56,9 +56,9 @@ $(call suite, check-operator,             all,              test/operator)
 $(call suite, check-chart,                all,              test/kubernetes/chart.py)
 $(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/release_steps.py)
 $(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
-$(call suite, check-processes,            server-programs $(SLOW_RELEASES),  test/cluster)
-$(call suite, check-upgrade,              all $(RELEASES) $(SLOW_RELEASES),  test/cluster/upgrade.py)
-$(call suite, check-mixed,                all $(RELEASES),  test/cluster/mixed.py)
+$(call suite, check-processes,            server-programs,  test/cluster)
+$(call suite, check-upgrade,              all $(LAST_PROGRAMS),  test/cluster/upgrade.py)
+$(call suite, check-mixed,                all $(LAST_PROGRAMS),  test/cluster/mixed.py)
 
 # $(call cluster,NAME,FILES IN test/cluster)
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
@@ -98,7 +98,7 @@ $(call suite, check-locks, all, test/cluster/locks.py)
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
 $(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py -n0)
 $(call suite, check-telemetry,        all otlp,             $(MANUAL) test/clients/telemetry.py -n0)
-$(call suite, check-kubernetes,       $(BUILD)/static.tar build/released/rusd-c6ff8e1,  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
+$(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
 $(call suite, check-large-restore,    all,                  --tiers=long test/cluster/archive_reading.py -n0 -s)
 $(call suite, check-storm,            large-programs,       $(MANUAL) test/cluster/storm.py -n0 -s)
@@ -139,7 +139,7 @@ $(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutati
 # Compiling is a large part of a sanitized shard, so only one of them builds the test programs.
 COMPILED_TESTS := test/unit test/sim test/fuzz
 $(call suite, check-compiled,  unit-programs fuzz-programs $(SIM_PROGRAMS),  $(COMPILED_TESTS))
-$(call suite, check-scripted,  server-programs $(SLOW_RELEASES) $(BUILD)/test/cluster/tls_pem,  $(COMPILED_TESTS:%=--ignore=%))
+$(call suite, check-scripted,  server-programs $(BUILD)/test/cluster/tls_pem,  $(COMPILED_TESTS:%=--ignore=%))
 $(ASAN_SHARDS:%=shard-asan-%): shard-asan-%:
 	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(call sanitized,check-scripted)
 shard-asan-units:

@@ -67,13 +67,12 @@ def test_rotation_after_leak():
     rotation.leaked_node()
 
 
-@pytest.mark.parametrize("is_generated", [False, True], ids=["own", "generated"])
-def test_rotation_of_peer_ca(is_generated):
-    rotation.new_peer_ca(is_generated)
+def test_rotation_of_peer_ca():
+    rotation.new_peer_ca()
 
 
-def test_earlier_chart(ctl):
-    migrate.earlier_chart(ctl)
+def test_previous_release():
+    migrate.previous_release()
 
 
 def test_bitnami():

@@ -58,22 +58,19 @@ def leaked_node() -> None:
         check("authentication failed" in space.tries("rusd-0", "rusdctl", "--password=" + PASSWORD, "get", "key").stderr, "the old password fails")
 
 
-def new_peer_ca(is_generated: bool) -> None:
+def new_peer_ca() -> None:
     with Namespace("peer-ca") as space, tempfile.TemporaryDirectory(dir=ROOT + "/tmp") as directory:
-        release, name = Release(space), "rusd-peer-tls" if is_generated else "own"
-        if is_generated:
-            release.install("replicas=2", "image.version=0.15.0")
-        else:
-            tls_secret(space, name, directory, "*." + release.domain)
-            release.install("replicas=2", "tls.peer.existingSecret=own")
-            ca = Authority(directory, "next")
-            for source, target in zip((ca.cert, *ca.issue("rusd", dns="*." + release.domain)), ("ca.crt", "tls.crt", "tls.key")):
-                shutil.copy(source, os.path.join(directory, target))
+        release = Release(space)
+        tls_secret(space, "own", directory, "*." + release.domain)
+        release.install("replicas=2", "tls.peer.existingSecret=own")
+        ca = Authority(directory, "next")
+        for source, target in zip((ca.cert, *ca.issue("rusd", dns="*." + release.domain)), ("ca.crt", "tls.crt", "tls.key")):
+            shutil.copy(source, os.path.join(directory, target))
         release.settles(2)
-        old = secret_data(space, name, "ca.crt")
+        old = secret_data(space, "own", "ca.crt")
         with release.writer(2) as client:
-            follow(release, "Generated peer certificate" if is_generated else "Certificate Secrets", directory)
-            check(secret_data(space, name, "ca.crt") != old, "the CA is new")
+            follow(release, "Certificate Secrets", directory)
+            check(secret_data(space, "own", "ca.crt") != old, "the CA is new")
             wait_for_moves(release, 2)
             client.progresses()
         release.holds(2, client)

@@ -4,10 +4,10 @@
 {{- with first . -}}
 {{- /*
 A comparison waits until the latest write is archived. rusdctl's default wait suits an archive.timeout
-of up to 30 s. A longer one needs time in the Job, and a flag that a pinned image may lack.
+of up to 30 s. A longer one needs time in the Job.
 */}}
 {{- $timeout := toDate "2006Z07" "1970Z" | dateModify .Values.archive.timeout | unixEpoch | int -}}
-{{- $waitsLonger := and (gt $timeout 30) (le (mul $timeout 2) (int .Values.archive.rehearsal.timeoutSeconds)) (not .Values.image.tag) -}}
+{{- $waitsLonger := and (gt $timeout 30) (le (mul $timeout 2) (int .Values.archive.rehearsal.timeoutSeconds)) -}}
 {{- $compares := and (not $target) (or (le $timeout 30) $waitsLonger) -}}
 activeDeadlineSeconds: {{ int .Values.archive.rehearsal.timeoutSeconds }}
 backoffLimit: 1

@@ -367,7 +367,6 @@ tests:
       - {series: 'rusd_condition{job="kv", instance="m", condition="commit-stalled"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="replication-stalled"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="not-replicating"}', values: '0x9 1x29 0x60'}
-      - {series: 'rusd_condition{job="kv", instance="m", condition="follower-lost-log"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-not-fenced"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="witness-read-only"}', values: '0x9 1x29 0x60'}
       - {series: 'rusd_condition{job="kv", instance="m", condition="peer-refused"}', values: '0x9 1x29 0x60'}
@@ -414,8 +413,6 @@ tests:
             exp_annotations: {summary: "m reports stalled replication: replication-stalled", runbook: doc/alerts.md#rusdreplicationstalled}
           - exp_labels: {job: kv, instance: m, condition: not-replicating, severity: critical}
             exp_annotations: {summary: "m reports stalled replication: not-replicating", runbook: doc/alerts.md#rusdreplicationstalled}
-          - exp_labels: {job: kv, instance: m, condition: follower-lost-log, severity: critical}
-            exp_annotations: {summary: "m reports stalled replication: follower-lost-log", runbook: doc/alerts.md#rusdreplicationstalled}
       - {eval_time: 41m, alertname: RusdReplicationStalled, exp_alerts: []}
       - {eval_time: 14m, alertname: RusdWitnessProblem, exp_alerts: []}
       - eval_time: 15m

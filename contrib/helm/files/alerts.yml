@@ -63,7 +63,7 @@ groups:
       - alert: RusdReplicationStalled
         expr: >-
           rusd_condition{condition=~
-          "commit-stalled|replication-stalled|not-replicating|follower-lost-log"} == 1
+          "commit-stalled|replication-stalled|not-replicating"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -180,7 +180,7 @@ groups:
         expr: >-
           rusd_condition{condition!~".*-corrupt|repair-.*|history-mismatch|witness-.*|peer-cannot-reconnect",
           condition!~"archive-.*|helper-failing|tls-reload-failed|security-setting-ignored|initial-cluster-stale",
-          condition!~"commit-stalled|replication-stalled|not-replicating|follower-lost-log|restore.*"} == 1
+          condition!~"commit-stalled|replication-stalled|not-replicating|restore.*"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -14,7 +14,9 @@ from node import TOP
 
 pytestmark = [pytest.mark.smoke, pytest.mark.plain]
 
-TREE = {"doc/README.md": "[Guide](guide.md)\n",
+TREE = {"doc/README.md": "[Guide](guide.md), [changelog](changelog.md)\n",
+        "doc/changelog.md": "## 0.21.0\n\n## 0.20.0\n\n## 0.17.1\n",
+        "README": "3.7.1-rusd.0.20.0.1 on 0.0.0.0, 10.0.0.1 or 127.0.0.1 takes 0.15 s\n",
         "doc/guide.md": "# A topic\n\nIt prints `applying stands still`:\n\n    D7 KV-1\n",
         "contrib/uses": "doc/guide.md#a-topic (doc/guide.md, A topic) /usr/share/doc/rusd/guide.md\n"}
 FAULTS = [("contrib/helm/templates/NOTES.txt", "see doc/guide.md#gone", "has no heading #gone"),
@@ -26,6 +28,9 @@ FAULTS = [("contrib/helm/templates/NOTES.txt", "see doc/guide.md#gone", "has no 
           ("doc/reference/new.md", "# New", "does not list doc/reference/new.md"),
           ("doc/guide.md", "word\n" * 35000, "move details to doc/reference"),
           ("doc/guide.md", "| A cell (D7) |", '"D7": say it in plain words'),
+          ("README", "Since 0.17.1.", '"0.17.1" is older than the previous release'),
+          ("doc/rusd.1", "etcd:3.7.1-rusd.0.19.0.1", '"0.19.0" is older than the previous release'),
+          ("contrib/helm/values.yaml", "# before rusd 0.16", '"rusd 0.16" is older than the previous release'),
           ("doc/guide.md", "See KV-45.", '"KV-45": say it in plain words'),
           ("doc/guide.md", "Then applying stands\nstill.", '"stands still": say it in plain words')]
 

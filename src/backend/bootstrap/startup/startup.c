@@ -162,7 +162,7 @@ found_cluster(Shm *shm, const InitialCluster *cluster, char *message, size_t mes
 			 LOG_TEXT("initial-cluster", config.initial_cluster),
 			 LOG_TEXT("initial-advertise-peer-urls", config.initial_advertise_peer_urls),
 			 LOG_TEXT("initial-cluster-token", config.initial_cluster_token));
-	/* A new cluster has no older program to go back to, so it uses the newest level at once. */
+	/* A new cluster has no older program to go back to, so it requires the newest level at once. */
 	status = version_file_read(my_fs, &version);
 	if (status == RUSD_OK && version < RUSD_LEVEL)
 		status = version_file_write(my_fs, RUSD_LEVEL);

@@ -187,8 +187,8 @@ tell_progress(Consensus *c)
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
 		const RaftProgress *progress = &raft->progress[i];
-		bool responds = progress->match > 0 && !progress->is_gone && !progress->has_lost_log &&
-						progress->silent_ticks <= RESPONSIVE_TICKS;
+		bool responds =
+			progress->match > 0 && !progress->is_gone && progress->silent_ticks <= RESPONSIVE_TICKS;
 		bool is_current = responds && progress->match >= committed;
 		bool is_unreachable =
 			progress->silent_ticks / raft->options.election_ticks >= UNREACHABLE_TIMEOUTS;
@@ -317,7 +317,7 @@ tell_log_needed(const Consensus *c)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (progress->id != raft->member_id && !progress->has_lost_log &&
+		if (progress->id != raft->member_id &&
 			!configuration_has_witness_at(&raft->configuration, i) &&
 			progress->silent_ticks <= raft->options.election_ticks)
 			needed = Min(needed, Max(progress->match, progress->on_its_way) + 1);

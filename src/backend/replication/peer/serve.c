@@ -136,6 +136,18 @@ wait_a_while(const Serve *serve)
 	return !wire->is_lost;
 }
 
+/* The previous release would misread the cells of a store whose level has not risen yet. */
+static bool
+peer_can_read_store(const PeerHello *hello)
+{
+	uint32_t level = atomic_load(&my_shm->root->level);
+	RootState root;
+
+	shm_root_read(my_shm, &root);
+	return hello->level >= RUSD_LEVEL ||
+		   (level >= LEVEL_OLDEST && root.applied_index >= atomic_load(&my_shm->root->level_index));
+}
+
 void
 peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received, const bool *has_ended)
 {
@@ -151,7 +163,9 @@ peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received, const b
 	process_yields();
 	process_title("transfer to %" PRIx64, hello->from);
 	serve.pack = transfer_pack_create(PEER_CHUNK_BYTES);
-	if (serve.pack != NULL)
+	if (!peer_can_read_store(hello))
+		status = RUSD_LEVEL_TOO_LOW;
+	else if (serve.pack != NULL)
 	{
 		do
 		{

@@ -340,8 +340,7 @@ void
 raft_receive_read(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 {
 	uint32_t place = raft_configuration_find(&raft->configuration, message->from);
-	bool votes = place < raft->configuration.member_count && raft_is_voter(raft, place) &&
-				 !raft->progress[place].has_lost_log;
+	bool votes = place < raft->configuration.member_count && raft_is_voter(raft, place);
 
 	if (raft->role == ROLE_LEADER)
 		lead_read(raft, message->read_id, message->from, is_majority_with(raft, votes ? 1 : 0),

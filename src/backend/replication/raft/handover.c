@@ -42,7 +42,7 @@ could_lead(const Raft *raft, const RaftProgress *progress)
 	uint32_t place = (uint32_t) (progress - raft->progress);
 
 	return raft_is_voter(raft, place) && !raft_is_witness(raft, place) &&
-		   progress->id != raft->member_id && !progress->is_ill && !progress->has_lost_log &&
+		   progress->id != raft->member_id && !progress->is_ill &&
 		   progress->silent_ticks < raft->options.election_ticks;
 }
 

@@ -52,8 +52,7 @@ bool
 raft_owes_news(const Raft *raft)
 {
 	for (uint32_t i = 0; raft->role == ROLE_LEADER && i < raft->configuration.member_count; i++)
-		if (raft->progress[i].id != raft->member_id && !raft->progress[i].has_lost_log &&
-			lacks_news(raft, &raft->progress[i]))
+		if (raft->progress[i].id != raft->member_id && lacks_news(raft, &raft->progress[i]))
 			return true;
 	return false;
 }
@@ -219,7 +218,7 @@ raft_send_appends(Raft *raft, bool holds_news, RaftUpdate *update)
 		RaftProgress *progress = &raft->progress[i];
 
 		if (progress->id == raft->member_id || raft_is_witness(raft, i) ||
-			progress->state == PROGRESS_SNAPSHOT || progress->has_lost_log)
+			progress->state == PROGRESS_SNAPSHOT)
 			continue;
 		if (progress->next < raft->first_index)
 			offer_snapshot(raft, progress, update);
@@ -241,7 +240,7 @@ raft_send_last(Raft *raft, uint64_t member_id, RaftUpdate *update)
 	RaftProgress *progress = raft_progress_of(raft, member_id);
 
 	if (progress != NULL && member_id != raft->member_id && member_id != raft->witness.id &&
-		!progress->has_lost_log && progress->next >= raft->first_index &&
+		progress->next >= raft->first_index &&
 		(progress->state == PROGRESS_PROBE || wants_append(raft, progress, false)) &&
 		update->message_count < RAFT_MESSAGES_MAX - CONFIG_MEMBERS_MAX)
 		send_append(raft, progress, update);

@@ -67,7 +67,7 @@ is_nearly_caught_up(const Raft *raft, const RaftProgress *progress)
 		return true;
 	return is_reachable(raft, progress) &&
 		   progress->silent_ticks <= raft->options.election_ticks / 2 &&
-		   progress->state == PROGRESS_REPLICATE && !progress->has_lost_log &&
+		   progress->state == PROGRESS_REPLICATE &&
 		   (progress->match == raft->last_index ||
 			(raft->appended - progress->acked_end < raft->options.window_bytes &&
 			 progress->waited_ticks <=

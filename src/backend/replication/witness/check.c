@@ -9,7 +9,7 @@
 #include "base/port/fault.h"
 #include "replication/witness/check.h"
 
-/* No version parses this as a record, so it also denies the vote to older members. */
+/* This does not parse as a record, so it denies the vote to every member. */
 #define FENCED_TEXT "fenced"
 
 WitnessHealth
@@ -88,7 +88,7 @@ check_take_record(WitnessCheck *check, const WitnessStored *stored)
 	}
 	else if (health == WITNESS_USABLE)
 	{
-		check->has_created = true; /* possibly by a member of an older version */
+		check->has_created = true;
 		check_request(check, CHECK_DRY_RUN, 0);
 		request_replacement(&check->request, WITNESS_DRY_RUN, stored->text);
 	}

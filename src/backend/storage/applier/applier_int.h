@@ -218,10 +218,10 @@ struct Applier
 
 /*
  * In install.c.  Writes a new level of the store to the file RUSD_VERSION.  To be called before a
- * root that needs this level is published.  If the disk is full, returns RUSD_OK, and the call for
- * the next entry tries again.
+ * root that needs this level is published, and with `is_stored` before it becomes a checkpoint.  If
+ * the disk is full, returns RUSD_OK, and the call for the next entry tries again.
  */
-extern Status version_keep(Applier *applier);
+extern Status version_keep(Applier *applier, bool is_stored);
 /* Rewrites that file if the scrubber has found it to be corrupt. */
 extern void version_repair(Applier *applier);
 
@@ -262,7 +262,7 @@ extern void checkpoint_ask_another(Applier *applier);
 extern bool checkpoint_is_done(const Applier *applier);
 /* Has the checkpoint failed?  The checkpointer will try again. */
 extern bool checkpoint_has_failed(const Applier *applier);
-extern bool checkpointer_serve(Applier *applier);
+extern Status checkpointer_serve(Applier *applier, bool *did);
 /*
  * Tells the checkpointer that shm->checkpoint_root now holds the root that it has requested.
  * `wanted` is the value of root_wanted that belongs to this request.

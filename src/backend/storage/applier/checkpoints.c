@@ -89,15 +89,19 @@ hard_state(const Applier *applier, const RootState *root)
  * Must be called before the applier begins to build the next root, because building a root changes
  * the bitmap of used pages.
  */
-bool
-checkpointer_serve(Applier *applier)
+Status
+checkpointer_serve(Applier *applier, bool *did)
 {
 	Shm *shm = applier->shm;
 	CheckpointRoot *handed = shm->checkpoint_root;
 	uint64_t wanted = atomic_load_explicit(&shm->requests->root_wanted, memory_order_acquire);
+	Status status;
 
 	if (wanted == atomic_load_explicit(&handed->root_given, memory_order_relaxed))
-		return false;
+		return RUSD_OK;
+	status = version_keep(applier, true);
+	if (status != RUSD_OK)
+		return status;
 	store_hand_over(applier->store, handed);
 	handed->log_position = applier->log_position;
 	handed->hard_state = hard_state(applier, store_root(applier->store));
@@ -105,7 +109,8 @@ checkpointer_serve(Applier *applier)
 	handed->log_begin = applier->log_begin;
 	handed->configuration = applier->configuration;
 	root_give(applier, wanted);
-	return true;
+	*did = true;
+	return RUSD_OK;
 }
 
 void

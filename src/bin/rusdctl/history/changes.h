@@ -74,7 +74,7 @@ typedef struct ChangeReach
 	/* Some earlier changes were passed on, before a compaction or an unreadable file interrupted. */
 	bool has_gap;
 	bool has_older_backup; /* an archive has more than the query needs */
-	bool has_times;        /* false for a snapshot, etcd and older versions of rusd */
+	bool has_times;        /* false for a snapshot and for etcd */
 } ChangeReach;
 
 /*

@@ -426,7 +426,7 @@ explain_unknown_revision(const Live *live, uint64_t wall_ms, RevisionBounds boun
 	char oldest[INSTANT_TEXT_SIZE];
 
 	if (!live->has_times)
-		return "the server has supplied no times: etcd and older versions of rusd record none";
+		return "the server has supplied no times: etcd records none";
 	if (wall_ms < bounds.oldest_ms)
 		return ctl_printf("the cluster's record of times begins at %s",
 						  instant_format(oldest, bounds.oldest_ms));

@@ -103,7 +103,7 @@ why_it_may_fit(Plan *plan, uint64_t needed, uint64_t available, uint64_t quota)
 		return NULL;
 	if (needed <= available + reserve || plan->transactions == 1)
 		return "they may fit the reserve beyond it, but can raise the alarm NOSPACE";
-	/* An older version does not tell how much history it keeps. */
+	/* etcd does not report how much history it keeps. */
 	if (needed <= quota + reserve &&
 		(settings == NULL ||
 		 compaction_may_help(plan, settings->quota_history_ms, needed, quota + reserve)))

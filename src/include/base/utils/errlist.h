@@ -9,8 +9,8 @@
  * fourth block has statuses that were added later, and clients see them like those of the first
  * two.
  *
- * Released versions of rusdctl recognize LEVEL_TOO_LOW by its whole text, and other texts of rusd
- * up to the second colon, after which advice may change (rusdctl/errors.c).
+ * The previous release's rusdctl recognizes rusd's texts up to the second colon, after which advice
+ * may change (rusdctl/errors.c).
  *
  * Members send each other the numbers of statuses.  So a new status goes to the end, where it does
  * not change the other numbers.  There is no include guard, because this file is included several

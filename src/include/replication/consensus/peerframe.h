@@ -65,7 +65,7 @@ typedef struct PeerFrame
 	uint8_t raft_kind;
 	uint8_t run_count;
 	uint8_t flags; /* FRAME_... */
-	/* In PEER_RAFT these two are the RaftHealth: older programs send 0 there, and ignore it. */
+	/* In PEER_RAFT these two are the RaftHealth. */
 	uint32_t entry_kind;
 	uint32_t proposal_flags;
 	uint32_t status;
@@ -77,7 +77,7 @@ typedef struct PeerFrame
 	uint64_t commit_index;
 	uint64_t commit_term;
 	uint64_t last_index; /* from RaftMessage if kind is PEER_RAFT, otherwise from PeerMessage */
-	uint64_t round; /* in a PROPOSE, PeerMessage.user: older programs send 0 there, and ignore it */
+	uint64_t round;      /* in a PROPOSE, PeerMessage.user */
 	uint64_t read_id;
 	uint64_t refused_at; /* in a PROPOSE, PeerMessage.work: the same holds for it */
 	uint64_t number;

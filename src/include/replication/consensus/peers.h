@@ -31,8 +31,7 @@
  *	  LEASES_ASK	LeaseAsks, one after the other
  *	  LEASES_TELL	a LeaseTold for each question that could be answered, in any order
  *
- * A lost question is asked again, and a second answer does no harm.  These messages go only to a
- * member whose program knows leases (its level is at least entry_level(ENTRY_LEASE_GRANT)).
+ * A lost question is asked again, and a second answer does no harm.
  *
  * src/include/replication/consensus/peers.h
  */
@@ -125,8 +124,8 @@ typedef struct PeerMessage
 	uint32_t entry_kind;
 	uint32_t flags;        /* PROPOSAL_... of ipc/ring.h */
 	uint64_t pages_needed; /* the backend's estimate */
-	uint64_t work;         /* the same; 0 from an older program */
-	uint64_t user;         /* ProposalPiece.user; 0: an older program has sent the message */
+	uint64_t work;         /* the same */
+	uint64_t user;         /* ProposalPiece.user */
 	Status status;         /* used in REFUSED */
 } PeerMessage;
 

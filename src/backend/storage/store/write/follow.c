@@ -458,8 +458,7 @@ is_harmless(AuthAction action, Status outcome)
  * after it are still applied.  If any other change is refused, and is_harmless() is false, the
  * changes after it are not applied.
  *
- * Do not change this rule: members with older versions of rusd follow it too, and all members must
- * have the same data.
+ * Do not change this rule: stored entries must keep their effect.
  */
 static Status
 import_users(Store *store, const EntryFollow *follow, ApplyResult *result)

@@ -94,16 +94,15 @@ def test_tools_read_pipes(build, ctl, authority):
             witness.kill()
 
 
-def test_unhashed_system_ca(program, authority):
+def test_unhashed_system_ca(program, ctl, authority):
     """Go reads every file in a CA directory."""
     cert, key = authority.issue("server", ip="127.0.0.1")
     os.mkdir(authority.path("cas"))
     os.mkfifo(authority.path("cas/pipe"))
     write(authority.path("cas/any-name"), Path(authority.cert).read_text().replace("\n", "\n\n"))
     environment = {"SSL_CERT_DIR": authority.path("cas"), "SSL_CERT_FILE": authority.path("missing")}
-    with Node(program, ["--cert-file", cert, "--key-file", key, "--client-cert-auth"], environment, tls=Tls(authority.cert, cert, key)) as node:
-        stranger = Authority(authority.directory, "stranger").issue("client")
-        assert refusal(node.client, Tls(authority.cert, *stranger).context()) is not None
+    with Node(program, ["--cert-file", cert, "--key-file", key], tls=Tls(authority.cert)) as node:
+        subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--command-timeout=%ds" % PATIENCE, "get", "k"], env=os.environ | environment, check=True)
 
 
 def many_names(authority, count):

@@ -74,17 +74,18 @@ def test_fips_without_provider(program: str, ca: Authority) -> None:
         check(node.wait() == 1 and node.logged("could not initialize OpenSSL"), "no clear refusal")
 
 
-def test_system_cas(program: str, ca: Authority) -> None:
-    """OpenSSL would read a CA directory during the handshake, which the sandbox forbids."""
+def test_system_cas(program: str, ctl: str, ca: Authority) -> None:
+    """They verify servers only."""
     in_file, stranger = Authority(ca.directory, "file"), Authority(ca.directory, "stranger")
     os.mkdir(ca.path("hashed"))
     shutil.copy(ca.cert, ca.path("hashed"))
     openssl("rehash", ca.path("hashed"))
-    environment = {"SSL_CERT_DIR": ca.path("missing") + ":" + ca.path("hashed"), "SSL_CERT_FILE": in_file.cert}
-    for mode in MODES:
-        with serve(program, ca, ["--client-cert-auth", *mode], environment) as node:
-            served = [cipher(node, Tls(ca.cert, *issuer.issue("client"))) is not None for issuer in (ca, in_file, stranger)]
-            check(served == [True, True, False], "%s: served %s" % (mode, served))
+    environment = os.environ | {"SSL_CERT_DIR": ca.path("missing") + ":" + ca.path("hashed"), "SSL_CERT_FILE": in_file.cert}
+    for issuer in (ca, in_file, stranger):
+        with serve(program, issuer, [], {}) as node:
+            done = subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--command-timeout=%ds" % (2 if issuer is stranger else PATIENCE), "get", "k"],
+                                  env=environment, capture_output=True, text=True, check=False)
+            check("unable to get local issuer" in done.stderr if issuer is stranger else done.returncode == 0, "%s: %s" % (issuer.name, done.stderr))
 
 
 def version_of(pattern: str, *argv: str) -> tuple[int, ...]:

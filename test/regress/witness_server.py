@@ -183,6 +183,8 @@ def test_mistakes_are_told(program: str) -> None:
                                       (("--data-dir", file), 1, "cannot use the directory"),
                                       (("--data-dir", file, "--client-cert-auth"), 1, "cannot take effect"),
                                       (("--data-dir", file, "--client-cert-auth", "--strict-security"), 2, "cannot take effect"),
+                                      (("--data-dir", file, "--trusted-ca-file=a", "--listen-client-urls=http://[::1]:1,http://0.0.0.0:1"), 2, "cannot take effect"),
+                                      (("--data-dir", file, "--client-cert-auth", "--listen-client-urls=https://127.0.0.1:1"), 2, "needs a CA"),
                                       (("--data-dir", directory, "--listen-client-urls", "localhost"), 1, "invalid listen URL"),
                                       (("--data-dir", directory, "--listen-client-urls", "https://127.0.0.1:%d" % free_ports(1)[0]), 1, "CertFile")):
             ended = subprocess.run([program, *words], capture_output=True, text=True, timeout=PATIENCE)

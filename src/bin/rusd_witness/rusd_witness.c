@@ -80,7 +80,7 @@ witness_print_usage(FILE *to)
 		  "  --cert-file FILE             TLS server certificate\n"
 		  "  --key-file FILE              TLS private key\n"
 		  "  --trusted-ca-file FILE       CA that signs the members' certificates\n"
-		  "  --client-cert-auth           require a client certificate (mTLS)\n"
+		  "  --client-cert-auth           require a certificate of that CA (mTLS)\n"
 		  "  --peer-secret-file FILE      the members' shared secret, instead of certificates\n"
 		  "  --strict-security            refuse to start if a TLS option has no effect\n"
 		  "  --sandbox=false              disable seccomp and Landlock\n"
@@ -106,6 +106,63 @@ match_option(char **argv, int *cursor, const char *name, const char **value)
 	else
 		return false;
 	return true;
+}
+
+/* Splits "https://[::1]:2379" into host and port.  Returns false for anything else. */
+static bool
+witness_split_url(const char *url, size_t length, bool *has_tls, char host[256], char port[8])
+{
+	static const char *const schemes[] = {"http://", "https://"};
+	const char *colon = memrchr(url, ':', length);
+	const char *end = url + length;
+
+	*has_tls = strncmp(url, schemes[1], strlen(schemes[1])) == 0;
+	if (!*has_tls && strncmp(url, schemes[0], strlen(schemes[0])) != 0)
+		return false;
+	url += strlen(schemes[*has_tls]);
+	if (colon == NULL || colon <= url || end - colon < 2 || end - colon > 6 || colon - url > 255)
+		return false;
+	snprintf(port, 8, "%.*s", (int) (end - colon - 1), colon + 1);
+	if (*url == '[' && colon[-1] == ']')
+		snprintf(host, 256, "%.*s", (int) (colon - url - 2), url + 1);
+	else
+		snprintf(host, 256, "%.*s", (int) (colon - url), url);
+	return strspn(port, "0123456789") == strlen(port);
+}
+
+static bool
+listens_only_on_loopback(const char *urls)
+{
+	for (size_t length; *urls != '\0'; urls += length + (urls[length] == ','))
+	{
+		char host[256], port[8];
+		bool has_tls;
+
+		length = strcspn(urls, ",");
+		if (witness_split_url(urls, length, &has_tls, host, port) && !resolve_is_loopback(host))
+			return false;
+	}
+	return true;
+}
+
+/* The rules are those of a member [utils-7]. */
+static bool
+check_restrictions(const Settings *settings)
+{
+	if (!settings->client_cert_auth && *settings->ca_file == '\0')
+		return true;
+	if (strstr(settings->urls, "https://") == NULL)
+	{
+		fprintf(stderr,
+				"rusd_witness: --client-cert-auth and --trusted-ca-file cannot take effect: "
+				"add an https URL to --listen-client-urls, or remove them\n");
+		return !settings->strict_security && listens_only_on_loopback(settings->urls);
+	}
+	if (*settings->ca_file != '\0' || settings->secret_file != NULL)
+		return true;
+	fprintf(stderr, "rusd_witness: --client-cert-auth needs a CA: set --trusted-ca-file to the CA "
+					"that issues the members' certificates\n");
+	return false;
 }
 
 /* Returns false if an option is unknown, has no value or conflicts with another. */
@@ -136,14 +193,6 @@ read_options(char **argv, Settings *settings)
 			return false;
 		}
 	}
-	if ((settings->client_cert_auth || *settings->ca_file != '\0') &&
-		strstr(settings->urls, "https://") == NULL)
-	{
-		fprintf(stderr, "rusd_witness: --client-cert-auth and --trusted-ca-file cannot take effect "
-						"without an https URL in --listen-client-urls\n");
-		if (settings->strict_security)
-			return false;
-	}
 	if (settings->secret_file != NULL &&
 		(*settings->cert_file != '\0' || *settings->key_file != '\0' ||
 		 *settings->ca_file != '\0' || strstr(settings->urls, "http://") != NULL))
@@ -154,7 +203,7 @@ read_options(char **argv, Settings *settings)
 	}
 	if (*settings->data_dir == '\0')
 		fprintf(stderr, "rusd_witness: --data-dir is missing\n");
-	return *settings->data_dir != '\0';
+	return *settings->data_dir != '\0' && check_restrictions(settings);
 }
 
 /* ---- certificates ---------------------------------------------------------------------------- */
@@ -174,7 +223,6 @@ witness_load_certificates(Witness *witness)
 						  .key_file = settings->key_file,
 						  .ca_file = settings->ca_file,
 						  .crl_file = "",
-						  .demand_certificate = settings->client_cert_auth,
 						  .allowed_cn = "",
 						  .allowed_hostname = "",
 						  .cipher_suites = "",
@@ -218,28 +266,6 @@ witness_load_certificates(Witness *witness)
 }
 
 /* ---- sockets --------------------------------------------------------------------------------- */
-
-/* Splits "https://[::1]:2379" into host and port.  Returns false for anything else. */
-static bool
-witness_split_url(const char *url, size_t length, bool *has_tls, char host[256], char port[8])
-{
-	static const char *const schemes[] = {"http://", "https://"};
-	const char *colon = memrchr(url, ':', length);
-	const char *end = url + length;
-
-	*has_tls = strncmp(url, schemes[1], strlen(schemes[1])) == 0;
-	if (!*has_tls && strncmp(url, schemes[0], strlen(schemes[0])) != 0)
-		return false;
-	url += strlen(schemes[*has_tls]);
-	if (colon == NULL || colon <= url || end - colon < 2 || end - colon > 6 || colon - url > 255)
-		return false;
-	snprintf(port, 8, "%.*s", (int) (end - colon - 1), colon + 1);
-	if (*url == '[' && colon[-1] == ']')
-		snprintf(host, 256, "%.*s", (int) (colon - url - 2), url + 1);
-	else
-		snprintf(host, 256, "%.*s", (int) (colon - url), url);
-	return strspn(port, "0123456789") == strlen(port);
-}
 
 static int
 open_socket(const struct addrinfo *address)

@@ -315,17 +315,6 @@ limits_without_effect_are_told(void **state)
 	told("\"url\":\"http://localhost:2380\",\"flag\":\"peer-crl-file\"");
 	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-auto-tls");
 	not_told("an access control flag");
-	/*
-	 * Without authorities of its own a cluster trusts those of the system.  Anybody can get a
-	 * certificate from them.
-	 */
-	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
-			 "--peer-client-cert-auth");
-	told("no trusted CA file is set, so certificates from any system CA are accepted: specify your "
-		 "own CA\",\"url\":\"https://127.0.0.1:1\",\"flag\":\"peer-trusted-ca-file\"");
-	accepted("--listen-peer-urls=https://127.0.0.1:1 --peer-cert-file=c --peer-key-file=k "
-			 "--peer-client-cert-auth --peer-trusted-ca-file=a");
-	not_told("authorities");
 }
 
 static void
@@ -514,7 +503,7 @@ restrictions_that_apply_to_nothing_are_reported(void **state)
 		 "--discovery-cacert"},
 		{"--audit-log-on-failure=refuse", "--audit-log-on-failure"},
 		{CLIENT_TLS "--trusted-ca-file=a --client-crl-file=r", NULL},
-		{PEER_TLS "--peer-auto-tls --peer-client-cert-auth --peer-cert-allowed-cn=a", NULL},
+		{PEER_TLS "--peer-auto-tls --peer-trusted-ca-file=a --peer-cert-allowed-cn=a", NULL},
 		{"--peer-trusted-ca-file=a --cert-file=c --tls-min-version=TLS1.3", NULL},
 		{"--discovery-cacert=a", NULL},
 	};
@@ -527,6 +516,170 @@ restrictions_that_apply_to_nothing_are_reported(void **state)
 		else
 			accepted(config_keep_formatted("%s --strict-security", cases[i][0]));
 	}
+}
+
+#define LACKS "would lack a restriction"
+#define CLIENT_PAIR "--cert-file=c --key-file=k "
+#define PEER_PAIR "--peer-cert-file=c --peer-key-file=k "
+
+/* A configuration with a setting that is lost.  The listen URL is added to the file, if there is one. */
+typedef struct LostSetting
+{
+	const char *listener; /* client or peer */
+	const char *scheme;
+	const char *flags;
+	const char *variable;
+	const char *file;
+} LostSetting;
+
+/* Returns what parse() does. */
+static int
+parse_listening(const LostSetting *row, const char *host)
+{
+	const char *url = config_keep_formatted("%s://%s:1", row->scheme, host);
+	const char *equals = row->variable != NULL ? strchr(row->variable, '=') : NULL;
+	const char *name =
+		equals != NULL
+			? config_keep_formatted("%.*s", (int) (equals - row->variable), row->variable)
+			: NULL;
+	int result;
+
+	if (name != NULL)
+		assert_int_equal(setenv(name, equals + 1, 1), 0);
+	result = parse(
+		row->file != NULL
+			? next_to_file(
+				  config_keep_formatted("listen-%s-urls: '%s'\n%s", row->listener, url, row->file),
+				  row->flags)
+			: config_keep_formatted("--listen-%s-urls=%s --advertise-client-urls=http://a:1 %s",
+									row->listener, url, row->flags));
+	if (name != NULL)
+		assert_int_equal(unsetenv(name), 0);
+	return result;
+}
+
+static void
+check_lost_settings(const LostSetting *rows, size_t count, bool restrict_access)
+{
+	static const char *const local[] = {"localhost", "127.8.9.1", "[::1]", "[::ffff:127.0.0.1]"};
+	static const char *const exposed[] = {"0.0.0.0", "[::]", "192.0.2.1", "[::ffff:192.0.2.1]"};
+
+	for (const LostSetting *row = rows; row < rows + count; row++)
+		for (size_t i = 0; i < lengthof(local); i++)
+		{
+			if (parse_listening(row, local[i]) != -1 || !config_ignores_protection() ||
+				parse_listening(row, exposed[i]) != (restrict_access ? 1 : -1))
+				fail_msg("row %td: %s", row - rows, errors);
+			told(restrict_access ? LACKS : "ignoring a security setting");
+		}
+}
+
+#define CLIENTS_MTLS "client-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a"
+#define PEERS_MTLS "peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a"
+
+static void
+a_lost_restriction_is_refused_beyond_loopback(void **state)
+{
+	static const LostSetting rows[] = {
+		{"client", "http", "--client-cert-auth", NULL, NULL},
+		{"client", "http", "", "ETCD_TRUSTED_CA_FILE=a", NULL},
+		{"client", "http", "--client-crl-file=r", NULL, NULL},
+		{"client", "http", "", NULL, "client-transport-security: {allowed-hostname: [a]}"},
+		{"client-http", "http", "--trusted-ca-file=a", NULL, NULL},
+		{"client", "https", "--auto-tls --client-crl-file=r", NULL, NULL},
+		{"metrics", "https", "--auto-tls --client-cert-allowed-hostname=a", NULL, NULL},
+		{"peer", "http", "--peer-client-cert-auth", NULL, NULL},
+		{"peer", "http", "--peer-trusted-ca-file=a --peer-cert-allowed-cn=a", NULL, NULL},
+		{"peer", "https", "--peer-auto-tls --peer-trusted-ca-file=a", NULL, NULL},
+		{"peer", "https", "--peer-auto-tls --peer-client-cert-auth", NULL, NULL},
+		{"peer", "https", PEER_PAIR "--peer-crl-file=r", NULL, NULL},
+		{"peer", "https", PEER_PAIR "--peer-cert-allowed-hostname=a", NULL, NULL},
+		/* Misspelled or misplaced. */
+		{"client", "https", "--auto-tls", "ETCD_CLIENT_CERT_AUT=true", NULL},
+		{"client", "https", "--auto-tls",
+		 "\xef\xbb\xbf"
+		 "ETCD_TRUSTED_CA_FILE=a",
+		 NULL},
+		{"peer", "https", PEER_PAIR "--peer-trusted-ca-file=a", "RUSD_PEER_CRLFILE=r", NULL},
+		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {client_cert_auth: on}"},
+		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {client-cert-auth: }"},
+		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {ca-file: a}"},
+		{"client", "https", CLIENT_PAIR, NULL, "trusted-ca-file: a"},
+		{"client", "https", CLIENT_PAIR, NULL, "a: b\n---\n" CLIENTS_MTLS "}"},
+		{"client", "https", "", NULL, CLIENTS_MTLS ", crl-file: a}"},
+		{"client", "https", "", NULL, CLIENTS_MTLS ", allowed_cn: a}"},
+		{"peer", "https", "", NULL, PEERS_MTLS ", allowed-cns: [a]}"},
+		{"peer", "https", "", NULL, PEERS_MTLS "}\nallowed-cn: [a]"},
+		{"peer", "https", PEER_PAIR, NULL, "peer-transport-securty: {client-cert-auth: true}"},
+		{"peer", "https", PEER_PAIR, NULL, "peer-transport-securty: &x {trusted-ca-file: a}"},
+		/* Replaced. */
+		{"client", "https", "--auto-tls --trusted-ca-file=a --trusted-ca-file=", NULL, NULL},
+		{"client", "https", "--client-crl-file=r", NULL, CLIENTS_MTLS "}\nclient-crl-file: s"},
+		{"client", "https", "--client-crl-file=r", "ETCD_CLIENT_CRL_FILE=s", CLIENTS_MTLS "}"},
+		{"client", "https", CLIENT_PAIR, "ETCD_CLIENT_CERT_AUTH=yes", "name: a"},
+		{"client", "https", CLIENT_PAIR "--client-cert-auth", NULL,
+		 "client-transport-security: {client-cert-auth: false}"},
+		{"peer", "https", "--peer-cert-allowed-cn=a,", NULL, PEERS_MTLS "}"},
+		{"peer", "https", "", NULL, PEERS_MTLS ", allowed-cn: a}\n" PEERS_MTLS "}"},
+		{"peer", "https", "", NULL, "<<: {" PEERS_MTLS ", allowed-cn: a}}\n" PEERS_MTLS "}"},
+	};
+
+	(void) state;
+	check_lost_settings(rows, lengthof(rows), true);
+	refused_with("--listen-peer-urls=http://0.0.0.0:1 " PEER_PAIR "--peer-trusted-ca-file=a",
+				 LACKS);
+	refused_with("--listen-client-urls=http://0.0.0.0:1 --advertise-client-urls=http://a:1 "
+				 "--listen-metrics-urls=https://0.0.0.0:2 --auto-tls --trusted-ca-file=a",
+				 "http://0.0.0.0:1 " LACKS);
+}
+
+static void
+other_lost_settings_are_only_reported(void **state)
+{
+	static const LostSetting rows[] = {
+		/* The listener is not affected. */
+		{"peer", "http", "--client-cert-auth", NULL, NULL},
+		{"client", "http", "--peer-client-cert-auth", NULL, NULL},
+		{"metrics", "http", "--trusted-ca-file=a", NULL, NULL},
+		{"client", "http", "", NULL, "peer-transport-securty: {client-cert-auth: true}"},
+		/* The setting does not limit who may connect. */
+		{"client", "http", "--audit-log-on-failure=refuse", NULL, NULL},
+		{"client", "http", "", NULL, "tls-min-verson: TLS1.3"},
+		{"client", "http", "", NULL, "client-transport-security: {certfile: c, other: false}"},
+		{"client", "http", "", NULL, "client-transport-securty: {auto-tls: true}"},
+		{"client", "http", "", "ETCD_CLIENT_CERT_AUT=false", NULL},
+		{"peer", "http", "--peer-client-cert-file=c", NULL, NULL},
+		/* Another setting has the same effect. */
+		{"client", "https", "", NULL, CLIENTS_MTLS ", client_cert_auth: true}"},
+		{"client", "https", "", NULL, CLIENTS_MTLS ", ca-file: a}"},
+		{"client", "https", "--client-crl-file=r", "ETCD_CLIENT_CRL_FILE=r", CLIENTS_MTLS "}"},
+		{"peer", "https", "", NULL, PEERS_MTLS "}\n" PEERS_MTLS "}"},
+	};
+
+	(void) state;
+	check_lost_settings(rows, lengthof(rows), false);
+	accepted("--listen-client-urls=unix:///a --advertise-client-urls=unix:///a --client-cert-auth");
+	accepted("--listen-client-urls=http://0.0.0.0:1,https://0.0.0.0:1 " CLIENT_PAIR
+			 "--advertise-client-urls=http://a:1 --trusted-ca-file=a --strict-security");
+	accepted("--listen-peer-urls=http://0.0.0.0:1 --peer-client-cert-file=c "
+			 "--peer-client-key-file=k --peer-trusted-ca-file=a --strict-security");
+	accepted(
+		"--listen-peer-urls=http://0.0.0.0:1 --initial-advertise-peer-urls=https://a:1 " PEER_PAIR
+		"--peer-trusted-ca-file=a --strict-security");
+}
+
+static void
+no_listener_trusts_the_system_cas(void **state)
+{
+	(void) state;
+	refused_with(CLIENT_TLS "--client-cert-auth", "set --trusted-ca-file to the CA");
+	refused_with(CLIENT_TLS "--client-cert-auth --client-cert-allowed-hostname=a", "needs a CA");
+	refused_with("--listen-metrics-urls=unixs:///a --auto-tls --client-cert-auth", "needs a CA");
+	refused_with(PEER_TLS "--peer-client-cert-auth", "set --peer-trusted-ca-file to the CA");
+	(void) setenv("ETCD_TRUSTED_CAFILE", "a", 1);
+	refused_with(CLIENT_TLS "--client-cert-auth", "did you mean ETCD_TRUSTED_CA_FILE?");
+	accepted("--listen-peer-urls=https://0.0.0.0:1 --initial-advertise-peer-urls=https://a:1 "
+			 "--peer-secret-file=s --peer-client-cert-auth");
 }
 
 #define plain_test(function) cmocka_unit_test_setup(function, clear_environment)
@@ -550,6 +703,9 @@ main(void)
 		plain_test(a_later_value_that_undoes_a_restriction_is_reported),
 		file_test(a_root_password_is_never_ignored),
 		plain_test(restrictions_that_apply_to_nothing_are_reported),
+		file_test(a_lost_restriction_is_refused_beyond_loopback),
+		file_test(other_lost_settings_are_only_reported),
+		plain_test(no_listener_trusts_the_system_cas),
 	};
 
 	return cmocka_run_group_tests_name("config guards", tests, NULL, NULL);

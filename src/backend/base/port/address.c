@@ -148,6 +148,17 @@ resolve_known(const char *host, const char *port)
 	return found;
 }
 
+bool
+resolve_is_loopback(const char *host)
+{
+	IpAddress address;
+
+	if (!address_parse(host, &address))
+		return strcasecmp(host, "localhost") == 0;
+	return address.any.sa_family == AF_INET ? address_bytes(&address).data[0] == IN_LOOPBACKNET
+											: IN6_IS_ADDR_LOOPBACK(&address.in6.sin6_addr);
+}
+
 /* ---- destination address selection: rules 1, 2, 5 and 6 of RFC 6724 ---- */
 
 #define PRECEDENCE_MAX 50

@@ -281,14 +281,31 @@ key_may_restrict(const char *path)
 	return true;
 }
 
+/* Returns the flag that a key stands for, or "".  Sets *is_sure to false if that is only assumed. */
+static const char *
+flag_meant(const char *path, bool *is_sure)
+{
+	const char *meant = key_meant(path), *dot = strrchr(path, '.');
+	const Param *param = NULL;
+
+	*is_sure = true;
+	if (meant != NULL && key_find(meant, &param) == KEY_NOT_YET)
+		return "peer-cert-allowed-cn";
+	if (meant != NULL || dot == NULL || !key_guards(path))
+		return param != NULL ? param->flag : "";
+	/* etcd had this name up to 3.3.  Any other key of such a section may be any restriction. */
+	*is_sure = strcmp(dot, ".ca-file") == 0;
+	return "trusted-ca-file";
+}
+
 /* ==== values ==== */
 
 /*
  * Each value is turned into a text, and then read like the value of a flag.  Each key accepts the
  * type that etcd wants, and the spelling of its flag.  For any other type, the error names the line.
  *
- * Keys that etcd ignores are ignored here too, with a warning.  An unknown key also raises a
- * condition if it may have been meant to restrict access [utils-7].
+ * Keys that etcd ignores are ignored here too, with a warning.  An unknown key counts as a
+ * lost security setting if it may have been meant to restrict access [utils-7].
  */
 
 #define PATH_SIZE 256
@@ -327,12 +344,86 @@ config_file_note(const char *message, const char *key, int line, const char *ins
 		notes[note_count - 1] = (Note){message, config_keep_text(key), line, instead};
 }
 
-/* For a security setting that is lost, as walk->error explains.  `key` may be NULL. */
+/*
+ * An empty value can be ignored without a loss.  For a known key, false is the default, and counts
+ * as empty too.
+ */
 static bool
-ignore_key(const Walk *walk, const char *key)
+is_empty(const Node *node, bool known)
 {
-	return protection_ignore(key != NULL ? param_find(key, strlen(key)) : NULL, config.config_file,
-							 walk->error);
+	if (node->kind == NODE_MAP || node->kind == NODE_LIST)
+		return node->pairs == NULL;
+	return node->kind == NODE_NULL || (node->kind == NODE_TEXT && node->length == 0) ||
+		   (known && node->kind == NODE_BOOL && node->number == 0);
+}
+
+/* Sample files have sections in which all values are empty.  Such a section counts as empty too. */
+static bool
+says_nothing(const Node *node, bool known)
+{
+	const Pair *pair = node->pairs;
+
+	while (node->kind == NODE_MAP && pair != NULL && is_empty(pair->value, known))
+		pair = pair->next;
+	return node->kind == NODE_MAP ? pair == NULL : is_empty(node, known);
+}
+
+/* Dots within the key get a backslash.  If the path gets too long, ".." replaces its beginning. */
+static void
+extend_path(char path[PATH_SIZE], const char *prefix, const char *name)
+{
+	size_t used;
+
+	if (strlen(prefix) + 2 * NAME_MAX_SHOWN + 2 > PATH_SIZE)
+		prefix = "..";
+	used = (size_t) snprintf(path, PATH_SIZE, "%s%s", prefix, *prefix == '\0' ? "" : ".");
+	for (size_t i = 0; name[i] != '\0' && i < NAME_MAX_SHOWN; i++)
+	{
+		if (name[i] == '.')
+			path[used++] = '\\';
+		path[used++] = (char) tolower((unsigned char) name[i]);
+	}
+	path[used] = '\0';
+}
+
+/* `value` is NULL if it is unknown. */
+static void
+lose_value(const char *path, const Node *value, const char *reason)
+{
+	bool is_sure;
+	const char *flag = flag_meant(path, &is_sure), *text = NULL;
+
+	if (value != NULL && says_nothing(value, true))
+		return;
+	if (value != NULL && value->kind == NODE_TEXT && is_sure)
+		text = value->text;
+	protection_lose(flag, path, text, reason);
+}
+
+/*
+ * For a security setting or section at `path` that is lost, as walk->error explains.  `meant` is its
+ * correct name, or NULL.
+ */
+static bool
+ignore_key(Walk *walk, const char *meant, const char *path, const Node *value)
+{
+	char reason[CONFIG_ERROR_SIZE], inner[PATH_SIZE];
+	Entries entries = {0};
+
+	if (!protection_ignore(meant != NULL ? param_find(meant, strlen(meant)) : NULL,
+						   config.config_file, walk->error))
+		return false;
+	(void) snprintf(reason, sizeof(reason), "%.300s: %.600s", config.config_file, walk->error);
+	if (value == NULL || value->kind != NODE_MAP)
+		lose_value(path, value, reason);
+	else if (!merged_entries(value, &walk->arena, &walk->merge_budget, &entries, walk->error))
+		return false;
+	for (size_t i = 0; i < entries.count; i++)
+	{
+		extend_path(inner, path, entries.at[i].key->text);
+		lose_value(inner, entries.at[i].value, reason);
+	}
+	return true;
 }
 
 /* ---- values ---- */
@@ -423,7 +514,7 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 	{
 		(void) refuse_line(walk->error, (size_t) node->line,
 						   "\"%s\" has no value: set it to true or false", path);
-		return ignore_key(walk, path);
+		return ignore_key(walk, path, path, NULL);
 	}
 	/* root_password_load() decides whether the path may be empty. */
 	if (node->kind == NODE_NULL && strcmp(param->flag, "root-password-file") == 0)
@@ -459,48 +550,6 @@ take_value(Walk *walk, const Param *param, const Node *node, const char *path)
 
 /* ---- unknown keys ---- */
 
-/*
- * An empty value can be ignored without a loss.  For a known key, false is the default, and counts
- * as empty too.
- */
-static bool
-is_empty(const Node *node, bool known)
-{
-	if (node->kind == NODE_MAP || node->kind == NODE_LIST)
-		return node->pairs == NULL;
-	return node->kind == NODE_NULL || (node->kind == NODE_TEXT && node->length == 0) ||
-		   (known && node->kind == NODE_BOOL && node->number == 0);
-}
-
-/* Sample files have sections in which all values are empty.  Such a section counts as empty too. */
-static bool
-says_nothing(const Node *node, bool known)
-{
-	const Pair *pair = node->pairs;
-
-	while (node->kind == NODE_MAP && pair != NULL && is_empty(pair->value, known))
-		pair = pair->next;
-	return node->kind == NODE_MAP ? pair == NULL : is_empty(node, known);
-}
-
-/* Dots within the key get a backslash.  If the path gets too long, ".." replaces its beginning. */
-static void
-extend_path(char path[PATH_SIZE], const char *prefix, const char *name)
-{
-	size_t used;
-
-	if (strlen(prefix) + 2 * NAME_MAX_SHOWN + 2 > PATH_SIZE)
-		prefix = "..";
-	used = (size_t) snprintf(path, PATH_SIZE, "%s%s", prefix, *prefix == '\0' ? "" : ".");
-	for (size_t i = 0; name[i] != '\0' && i < NAME_MAX_SHOWN; i++)
-	{
-		if (name[i] == '.')
-			path[used++] = '\\';
-		path[used++] = (char) tolower((unsigned char) name[i]);
-	}
-	path[used] = '\0';
-}
-
 static bool
 refuse_unknown(Walk *walk, int line, const char *path, const char *why)
 {
@@ -530,7 +579,7 @@ look_for_guards(Walk *walk, const char *path, const Node *value, int line)
 	if (key_may_restrict(path))
 	{
 		(void) refuse_unknown(walk, line, path, ", which may affect access control");
-		if (!ignore_key(walk, key_meant(path)))
+		if (!ignore_key(walk, key_meant(path), path, value))
 			return false;
 	}
 	for (const Pair *pair = value->anchored ? NULL : value->pairs; pair != NULL; pair = pair->next)
@@ -638,7 +687,7 @@ note_covered(Walk *walk, const Entry *entry, const char *path)
 							   "\"%s\" would be ignored, because line %d replaces its whole "
 							   "section: merge inside the section",
 							   lost, entry->line);
-			if (!ignore_key(walk, lost))
+			if (!ignore_key(walk, lost, lost, before.at[i].value))
 				return false;
 		}
 		config_file_note("ignoring a merged key: its section is replaced as a whole", lost,
@@ -669,7 +718,7 @@ take_doubles(Walk *walk, const Entry *entry, const char *path)
 					   lost->line,
 					   entry->merged ? "put \"<<\" before the keys that replace what it merges"
 									 : "remove one of them");
-	return ignore_key(walk, path);
+	return ignore_key(walk, path, path, lost);
 }
 
 /* As in Go's library, upper and lower case make no difference in a key. */

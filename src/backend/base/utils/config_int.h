@@ -239,8 +239,15 @@ extern void config_warn(const Config *of);
  * --strict-security.  `param` is NULL if it is unknown, and `file` (or variable) if `reason` names it.
  */
 extern bool protection_ignore(const Param *param, const char *file, const char *reason);
+/*
+ * Records the value of such a setting, or NULL if that is unknown.  If it limits who may connect, and
+ * nothing else has the same effect, protection_check() may refuse to start.  `key` is its name in the
+ * configuration file, or NULL.
+ */
+extern void protection_lose(const char *flag, const char *key, const char *value,
+							const char *reason);
 extern void protection_forget(void);
-/* Records the settings that apply to nothing, and enforces --strict-security. */
+/* Records the settings that apply to nothing, and decides whether the member may start. */
 extern bool protection_check(char error[CONFIG_ERROR_SIZE]);
 extern void protection_announce(void);
 /* Has the value that `config` has just taken undone a protection that `before` asked for? */

@@ -2,16 +2,185 @@
  * config_protect.c
  *	  Makes sure that a security setting takes effect or is reported [utils-7].
  *
- * A setting can be lost in two ways: another source replaces it, or the member has no listener to
- * which it could apply.  etcd and earlier versions start in both cases, so a refusal would turn an
- * upgrade into an outage.  --strict-security opts into it.
+ * A setting can be lost in two ways: it is misspelled or replaced, or the member has no listener to
+ * which it could apply.  If it limits who may connect, and other hosts can reach the listeners, the
+ * member does not start.  Any other loss is only reported, unless --strict-security is set.
  *
  * src/backend/base/utils/config_protect.c
  */
 #include "rusd.h"
 
+#include "base/port/resolve.h"
 #include "base/utils/log.h"
+#include "base/utils/units.h"
 #include "config_int.h"
+
+/* ==== restrictions on who may connect ==== */
+
+typedef enum Audience
+{
+	CLIENTS,
+	PEERS,
+	AUDIENCE_COUNT
+} Audience;
+
+typedef enum Restriction
+{
+	BY_CERTIFICATE,
+	BY_CA,
+	BY_CRL,
+	BY_HOSTNAME,
+	BY_COMMON_NAME,
+	RESTRICTION_COUNT
+} Restriction;
+
+static const char *const restriction_flags[AUDIENCE_COUNT][RESTRICTION_COUNT] = {
+	{"client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-hostname", ""},
+	{"peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file", "peer-cert-allowed-hostname",
+	 "peer-cert-allowed-cn"}};
+
+typedef struct Loss
+{
+	const char *reason; /* NULL: nothing is lost */
+	const char *value;  /* NULL: unknown, or several */
+} Loss;
+
+static Loss losses[AUDIENCE_COUNT][RESTRICTION_COUNT];
+
+static void
+record_loss(Loss *loss, const char *value, const char *reason)
+{
+	if (loss->reason == NULL)
+		*loss = (Loss){config_keep_text(reason), value != NULL ? config_keep_text(value) : NULL};
+	else if (loss->value != NULL && (value == NULL || strcmp(value, loss->value) != 0))
+		loss->value = NULL;
+}
+
+void
+protection_lose(const char *flag, const char *key, const char *value, const char *reason)
+{
+	bool is_on;
+
+	if (value != NULL && (*value == '\0' || (bool_parse(value, &is_on) && !is_on)))
+		return;
+	for (Audience audience = 0; audience < AUDIENCE_COUNT; audience++)
+		for (Restriction kind = 0; kind < RESTRICTION_COUNT; kind++)
+		{
+			Audience meant = audience;
+
+			if (strcmp(flag, restriction_flags[audience][kind]) != 0)
+				continue;
+			/* Both sections have the same keys, so the guess at a misspelled one may name either. */
+			if (key != NULL && strstr(key, "peer") != NULL)
+				meant = PEERS;
+			else if (key != NULL && strstr(key, "client-transport") != NULL)
+				meant = CLIENTS;
+			record_loss(&losses[meant][kind], value, reason);
+		}
+}
+
+/* Finds a listen URL that other hosts can reach. */
+static bool
+find_exposed(const char *list, bool needs_tls, ConfigUrl *url)
+{
+	char error[CONFIG_ERROR_SIZE];
+	const char *item;
+	size_t length;
+
+	while ((item = list_next(&list, &length)) != NULL)
+		if (config_url_parse(item, length, url, error) && url->scheme[0] != 'u' &&
+			!resolve_is_loopback(url->host) && (!needs_tls || config_url_has_tls(url)))
+			return true;
+	return false;
+}
+
+static bool
+api_is_exposed(ConfigUrl *url)
+{
+	return find_exposed(config.listen_client_urls, false, url) ||
+		   find_exposed(config.listen_client_http_urls, false, url);
+}
+
+/* A plaintext metrics URL is meant to be open, whatever clients need. */
+static bool
+is_exposed(Audience audience, ConfigUrl *url)
+{
+	if (audience == PEERS)
+		return find_exposed(config.listen_peer_urls, false, url);
+	return api_is_exposed(url) || find_exposed(config.listen_metrics_urls, true, url);
+}
+
+/* TLS for metrics alone does not count if the keys are served to other hosts. */
+static bool
+clients_use_tls(void)
+{
+	ConfigUrl url;
+
+	return config_urls_have_tls(config.listen_client_urls) ||
+		   config_urls_have_tls(config.listen_client_http_urls) ||
+		   (config_urls_have_tls(config.listen_metrics_urls) && !api_is_exposed(&url));
+}
+
+static bool
+peers_have_automatic_tls(void)
+{
+	return config.peer_auto_tls && *config.peer_cert_file == '\0';
+}
+
+static const char *
+restriction_text(Audience audience, Restriction kind)
+{
+	const char *flag = restriction_flags[audience][kind];
+
+	return *flag == '\0' ? "" : param_text(param_find(flag, strlen(flag)), &config);
+}
+
+/* Does a listener verify the certificates of those who connect? */
+static bool
+verifies_certificates(Audience audience)
+{
+	if (audience == CLIENTS)
+		return clients_use_tls() && (config.client_cert_auth || *config.trusted_ca_file != '\0');
+	return config_urls_have_tls(config.listen_peer_urls) && !peers_have_automatic_tls() &&
+		   (config.peer_client_cert_auth || *config.peer_trusted_ca_file != '\0');
+}
+
+static bool
+is_lost(Audience audience, Restriction kind)
+{
+	const Loss *loss = &losses[audience][kind];
+
+	if (loss->reason == NULL)
+		return false;
+	if (kind == BY_CERTIFICATE)
+		return !verifies_certificates(audience);
+	return loss->value == NULL || strcmp(loss->value, restriction_text(audience, kind)) != 0;
+}
+
+/* [utils-7] */
+static bool
+check_restrictions(Audience audience, char error[CONFIG_ERROR_SIZE])
+{
+	const char *const *flags = restriction_flags[audience];
+	bool lacks_ca = verifies_certificates(audience) && *restriction_text(audience, BY_CA) == '\0';
+	ConfigUrl url;
+
+	/* The secret admits only members. */
+	if (audience == PEERS && *config.peer_secret_file != '\0')
+		return true;
+	for (Restriction kind = 0; kind < RESTRICTION_COUNT; kind++)
+		if (is_lost(audience, kind) && is_exposed(audience, &url))
+			return refuse(error, "%.100s would lack a restriction, so correct or remove it: %s",
+						  url.text, losses[audience][kind].reason);
+	if (!lacks_ca)
+		return true;
+	return refuse(error,
+				  "--%s needs a CA, or any certificate from a public CA would be admitted: set "
+				  "--%s to the CA that issues the %s certificates%s%s",
+				  flags[BY_CERTIFICATE], flags[BY_CA], audience == PEERS ? "peer" : "client",
+				  is_lost(audience, BY_CA) ? "; " : "",
+				  is_lost(audience, BY_CA) ? losses[audience][BY_CA].reason : "");
+}
 
 /* ==== ignored settings ==== */
 
@@ -25,6 +194,7 @@ void
 protection_forget(void)
 {
 	ignored_count = 0;
+	memset(losses, 0, sizeof(losses));
 }
 
 bool
@@ -131,11 +301,12 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 {
 	char number[32];
 	char name[VARIABLE_SIZE];
-	const char *value;
+	const char *value = param->default_text != NULL ? param_text(param, outside) : number;
 	ParamRole role = param_role(param);
 	bool protects = asks_for_protection(param, outside);
 
 	Assert(param->today == NULL && source != SOURCE_DEFAULT);
+	(void) snprintf(number, sizeof(number), "%" PRId64, param_number(param, outside));
 	if (source == SOURCE_FLAG)
 		(void) snprintf(name, sizeof(name), "--%s", param->flag);
 	else
@@ -149,16 +320,16 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 					  "%s conflicts with the configuration file %.600s, and ignoring it could "
 					  "leave this member less protected: set it only in the file",
 					  name, config.config_file);
+		protection_lose(param->flag, NULL, value, error);
 		return protection_ignore(param, NULL, error);
 	}
 	/* Empty values are taken too, because later checks refuse some of them. */
 	if (file_has(param) || (role != PARAM_RESTRICTS && role != PARAM_IDENTIFIES))
 		return true;
-	if (!config_check_value(param, outside, source, error))
-		return protection_ignore(param, name, error);
-	(void) snprintf(number, sizeof(number), "%" PRId64, param_number(param, outside));
-	value = param->default_text != NULL ? param_text(param, outside) : number;
-	return config_take(param, value, source, error);
+	if (config_check_value(param, outside, source, error))
+		return config_take(param, value, source, error);
+	protection_lose(param->flag, NULL, value, error);
+	return protection_ignore(param, name, error);
 }
 
 /* ==== settings that apply to nothing ==== */
@@ -205,6 +376,17 @@ has_plain_peer_url(void)
 		   has_plain_url(config.initial_advertise_peer_urls);
 }
 
+/* Is there a server certificate for an open peer port, and no sign of outgoing TLS that explains it? */
+static bool
+seems_to_expect_tls_peers(void)
+{
+	ConfigUrl url;
+
+	return *config.peer_cert_file != '\0' && is_exposed(PEERS, &url) &&
+		   !config_urls_have_tls(config.initial_advertise_peer_urls) &&
+		   !config_urls_have_tls(config.initial_cluster);
+}
+
 bool
 protection_check(char error[CONFIG_ERROR_SIZE])
 {
@@ -215,7 +397,7 @@ protection_check(char error[CONFIG_ERROR_SIZE])
 		const char *const *flags; /* these have no effect if the rule holds */
 		const char *reason;
 	} rules[] = {
-		{!config_urls_have_tls(config_served_urls(&config)),
+		{!clients_use_tls(),
 		 FLAGS("client-cert-auth", "trusted-ca-file", "client-crl-file",
 			   "client-cert-allowed-hostname"),
 		 "no client URL uses TLS: add an https URL to --listen-client-urls"},
@@ -234,7 +416,10 @@ protection_check(char error[CONFIG_ERROR_SIZE])
 		{!peers_listen,
 		 FLAGS("peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
 		 "no peer URL uses TLS: add an https URL to --listen-peer-urls"},
-		{config.peer_auto_tls && *config.peer_cert_file == '\0',
+		{!peers_listen && seems_to_expect_tls_peers(), FLAGS("peer-trusted-ca-file"),
+		 "no peer URL uses TLS: add an https URL to --listen-peer-urls, or use "
+		 "--peer-client-cert-file and --peer-client-key-file if TLS is only for a witness"},
+		{peers_have_automatic_tls(),
 		 FLAGS("peer-client-cert-auth", "peer-trusted-ca-file", "peer-crl-file",
 			   "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
 		 "--peer-auto-tls verifies no certificates: set --peer-cert-file and --peer-key-file"},
@@ -264,6 +449,9 @@ protection_check(char error[CONFIG_ERROR_SIZE])
 				return false;
 			if (!protection_ignore(param, NULL, error))
 				return false;
+			protection_lose(*flag, NULL, NULL, error);
 		}
+	if (!check_restrictions(CLIENTS, error) || !check_restrictions(PEERS, error))
+		return false;
 	return ignored_count == 0 || !config.strict_security || refuse(error, "%s", reasons[0]);
 }

@@ -582,7 +582,7 @@ tls_context_configure(const TlsOptions *options, TlsContext *context, char *mess
 		return status;
 	SSL_CTX_set_verify(of, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 	SSL_CTX_set_cert_verify_callback(of, tls_verify, NULL);
-	return trust_install(context, options->listens && *options->ca_file != '\0');
+	return trust_install(context, options->listens);
 }
 
 static char ignored_setting[256];
@@ -630,8 +630,7 @@ tls_context_new(const TlsOptions *options)
 		return NULL;
 	context->holders = 1;
 	context->listens = options->listens;
-	context->demands = options->listens ? options->demand_certificate || *options->ca_file != '\0'
-										: !options->skip_verify;
+	context->demands = options->listens ? *options->ca_file != '\0' : !options->skip_verify;
 	context->check_address = options->check_address;
 	context->is_secret = options->is_secret;
 	context->allowed_cn = strdup(options->allowed_cn);

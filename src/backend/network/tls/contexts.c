@@ -343,7 +343,6 @@ set_options(void)
 	clients.key_file = config.key_file;
 	clients.ca_file = config.trusted_ca_file;
 	clients.crl_file = config.client_crl_file;
-	clients.demand_certificate = config.client_cert_auth;
 	clients.allowed_hostname = config.client_cert_allowed_hostname;
 
 	peers.cert_file = config.peer_cert_file;
@@ -356,7 +355,6 @@ set_options(void)
 		tls_options_use_secret(&peers, config.peer_secret_file);
 	to_peers = peers;
 	peers.listens = true;
-	peers.demand_certificate = config.peer_client_cert_auth;
 	peers.check_address = !config.peer_skip_client_san_verification;
 
 	if (*config.peer_client_cert_file != '\0')
@@ -383,7 +381,6 @@ tls_check_secret_file(const char *path)
 static void
 drop_verification(TlsOptions *options)
 {
-	options->demand_certificate = false;
 	options->ca_file = options->crl_file = "";
 	options->allowed_cn = options->allowed_hostname = "";
 }
@@ -597,8 +594,7 @@ tls_contexts_load(Side *side, bool is_retry)
 				 LOG_TEXT("crl-file", side->options.crl_file),
 				 LOG_TEXT("openssl", tls_library_version()),
 				 LOG_BOOL("fips", EVP_default_properties_is_fips_enabled(NULL) == 1),
-				 LOG_BOOL("client-cert-auth",
-						  side->options.demand_certificate || *side->options.ca_file != '\0'));
+				 LOG_BOOL("client-cert-auth", *side->options.ca_file != '\0'));
 	else if (side->failed_parts != 0)
 		log_info("reloaded the usable TLS files", LOG_TEXT("for", side->name));
 	else

@@ -33,6 +33,8 @@ extern struct addrinfo *resolve_until(const char *host, const char *port, uint64
  * name.  Any process may call this.
  */
 extern struct addrinfo *resolve_known(const char *host, const char *port);
+/* Is this localhost or a loopback address?  Any process may call this. */
+extern bool resolve_is_loopback(const char *host);
 extern struct addrinfo *resolve_path(const char *path, char error[RESOLVE_ERROR_BYTES]);
 /* `found` may be NULL. */
 extern void resolve_free(struct addrinfo *found);

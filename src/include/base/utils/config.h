@@ -53,6 +53,8 @@ extern bool config_auto_compaction(const Config *of, uint64_t *period_ns, uint64
 extern bool config_is_auto(void);
 /* Is the log archived (--archive-command, --archive-dir)? */
 extern bool config_archives(void);
+/* Is there a certificate revocation list, for clients or peers? */
+extern bool config_has_crl(void);
 /* How long a request may take if it has to wait for other members. */
 extern uint64_t config_request_limit_ns(void);
 /* The largest encoded message that a client may send (RPC-20). */

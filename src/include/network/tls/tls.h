@@ -28,17 +28,11 @@ typedef struct TlsOptions
 	const char *cert_file;
 	const char *key_file; /* the private key of the certificate, not encrypted */
 	/*
-	 * The trusted authorities.  Without this file, a connecting side trusts the authorities of the
-	 * system.
+	 * The trusted authorities.  Without this file, a listening side asks for no certificate, and a
+	 * connecting side trusts the authorities of the system.
 	 */
 	const char *ca_file;
 	const char *crl_file; /* any number of revocation lists */
-	/*
-	 * For a listening side: each client must show a certificate.  If `ca_file` is set, clients must
-	 * always do so, and this field is not needed.  If `ca_file` is not set, the system's trusted
-	 * authorities are used to check the certificate.
-	 */
-	bool demand_certificate;
 	/* For a connecting side: the server's certificate is not checked. */
 	bool skip_verify;
 	/*

@@ -16,6 +16,7 @@ import shutil
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import threading
 from typing import Any
@@ -337,6 +338,20 @@ def test_revoked_since(program: str, files: Files) -> None:
         told(server, "certificate CN=revoked: certificate revoked")
         # A client hears of it before it is counted.
         wait_until(lambda: server.metrics()[refused] == before + 2, "both refused handshakes are counted")
+
+
+@only_rusd
+def test_only_handshakes_are_counted(program: str, files: Files) -> None:
+    """RusdTlsHandshakesFail counts a client that distrusts the member, but no TCP probe."""
+    refused = 'rusd_tls_handshakes_total{result="refused"}'
+    with Node(program, files.flags(auth=False), tls=files.tls()) as server:
+        before = server.metrics()[refused]
+        for resets in (0, 1):
+            with socket.create_connection(("127.0.0.1", server.client), PATIENCE) as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
+        assert refusal(server.client, Tls(files.stranger.cert).context())
+        told(server, "alert unknown ca")
+        assert wait_until(lambda: server.metrics()[refused] - before, "the handshake is counted") == 1
 
 
 # ---- files that change ----

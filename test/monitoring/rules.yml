@@ -550,3 +550,20 @@ tests:
           - exp_labels: {job: kv, instance: m, condition: restore-target-unused, severity: warning}
             exp_annotations: {summary: "m reports restore-target-unused", runbook: doc/alerts.md#rusdrestoreincomplete}
       - {eval_time: 30m, alertname: RusdMemberCondition, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      # A gRPC client retries at least every 144 s.  It is restarted after half an hour.
+      - {series: 'rusd_tls_handshakes_total{job="kv", instance="distrusted", result="refused"}', values: '0x9 1 1 1 2 2 2 3 3 3 4 4 4 5 5 5 6 6 6 7 7 7 8 8 8 9 9 9 10x30'}
+      # Scans of a few minutes, repeated later.
+      - {series: 'rusd_tls_handshakes_total{job="kv", instance="scanned", result="refused"}', values: '0x9 500+500x7 4000x9 4500+500x7 8000x30'}
+      - {series: 'rusd_tls_handshakes_total{job="kv", instance="busy", result="full"}', values: '0+100x70'}
+    alert_rule_test:
+      - {eval_time: 24m, alertname: RusdTlsHandshakesFail, exp_alerts: []}
+      - eval_time: 25m
+        alertname: RusdTlsHandshakesFail
+        exp_alerts: &failing
+          - exp_labels: {job: kv, instance: distrusted, result: refused, severity: warning}
+            exp_annotations: {summary: "TLS handshakes with distrusted keep failing", runbook: doc/alerts.md#rusdtlshandshakesfail}
+      - {eval_time: 38m, alertname: RusdTlsHandshakesFail, exp_alerts: *failing}
+      - {eval_time: 45m, alertname: RusdTlsHandshakesFail, exp_alerts: []}

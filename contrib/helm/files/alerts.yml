@@ -136,6 +136,15 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new TLS files"
           runbook: doc/alerts.md#rusdtlsreloadfailed
 
+      # A port scan is too brief for this, and a TCP probe begins no handshake.
+      - alert: RusdTlsHandshakesFail
+        expr: increase(rusd_tls_handshakes_total{result="refused"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "TLS handshakes with {{ $labels.instance }} keep failing"
+          runbook: doc/alerts.md#rusdtlshandshakesfail
+
       - alert: RusdSecuritySettingIgnored
         expr: rusd_condition{condition="security-setting-ignored"} == 1
         for: 5m

@@ -181,13 +181,13 @@ def test_revocation_closes_links(program, directory):
         context.load_cert_chain(*monitor)
         with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", others[1].routed, context=context)) as connection:
             def links_are_closed():
-                connection.request("GET", "/version")
-                connection.getresponse().read()
                 return [len(incoming(m)) for m in cluster.members.values()] == [2, 2, 0]
 
-            assert not links_are_closed()
+            connection.request("GET", "/version")
+            assert connection.getresponse().read() and not links_are_closed()
             ca.revoke(files[revoked.name][0], monitor[0])
             wait_until(links_are_closed, "the revoked member has no links")
+            assert connection.sock.recv(1) == b""
         with contextlib.closing(Client(others[0].endpoint)) as client:
             transfer.put(client, b"k", b"1")
         assert all(set(incoming(member)) <= set(links) for member in others)

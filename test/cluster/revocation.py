@@ -8,7 +8,7 @@ import shutil
 import signal
 import socket
 import ssl
-import time
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -16,9 +16,11 @@ import pytest
 import transfer
 from certs import Authority
 from cluster import Cluster
-from links import STALL, all_links, incoming, tls_flags, wait_condition, wait_past
-from node import PATIENCE, Client, Node, Tls, alive, standing_still, wait_until
+from links import all_links, tls_flags, wait_condition
+from node import PATIENCE, Client, Node, Tls, alive, error_of, standing_still, wait_until
+from oneway import ELSEWHERE, LENDS, Certificates, live_elsewhere
 from tls import join_files, refusal, replace, serial_of, serial_shown
+from upgrade import LAST, released, restart
 from witness import FAILOVER_MS, Witness, two, wait_well
 
 pytestmark = pytest.mark.slow
@@ -54,29 +56,40 @@ def issue(ca, name, **fields):
 
 
 @contextlib.contextmanager
-def three(program, ca, has_pair=False):
+def three(program, ca, has_pair=False, old=()):
     """m2 has no CRL, so it does nothing to cut itself off."""
     with Cluster(program, 3, scheme="https") as cluster:
         for name, member in cluster.members.items():
             member.flags += tls_flags(ca.cert, *[issue(ca, name)] * 2) + ["--peer-crl-file=" + ca.revoke()] * (name != "m2")
+            if old:
+                member.program = released(LAST)
             if has_pair:
                 path = issue(ca, name + "-client", use="clientAuth")
                 member.flags += ["--peer-client-cert-file=" + path, "--peer-client-key-file=" + path]
         cluster.start()
+        for name in cluster.members.keys() - old if old else ():
+            restart(cluster, cluster.members[name], program)
         yield cluster
 
 
+def active_peers(member):
+    return sum(value for name, value in member.metrics().items() if name.startswith("etcd_network_active_peers"))
+
+
+def has_stored(member, text):
+    return subprocess.run(["grep", "-rqsF", text, member.data], check=False).returncode == 0
+
+
 def check_cut_off(cluster):
+    """The last member gets no write, and makes none."""
     *others, revoked = cluster.members.values()
-    for member in others:
-        member.tells("cutting off a member", "the member is barred")
-    wait_until(lambda: [len(incoming(m)) for m in (*others, revoked)] == [2, 2, 0], "the revoked member has no links")
-    with contextlib.closing(Client(others[0].endpoint)) as client:
+    wait_condition(others, "peer-refused")
+    wait_until(lambda: [active_peers(member) for member in others] == [1, 1], "the revoked member counts as disconnected")
+    with contextlib.closing(Client(others[0].endpoint)) as client, contextlib.closing(Client(revoked.endpoint)) as outsider:
         transfer.put(client, b"confidential", b"1")
-    for member in others:
-        wait_until(lambda m=member: any("no connection to a member" in line and "revoked" in line for line in m.log()), "redialling fails")
-    with contextlib.closing(Client(revoked.endpoint)) as client:
-        assert not client.range(b"confidential", serializable=True).kvs
+        assert error_of(outsider.put, b"planted", b"1", timeout=2)
+        assert not client.range(b"planted").kvs
+    assert not has_stored(revoked, b"confidential")
 
 
 @pytest.mark.parametrize("has_pair, name", [(False, "m2"), (True, "m2"), (True, "m2-client")], ids=["single", "server", "client"])
@@ -91,21 +104,58 @@ def test_revoked_after_renewal(program, directory, has_pair, name):
         issue(ca, name)
         cluster.all_write(b"readmitted")
         cluster.hashes_agree()
+        assert has_stored(cluster.members["m2"], b"confidential")
 
 
-def test_revoked_before_the_scan(program, directory):
-    """[peer-12] The link that must bar m2 first runs after another one has found the certificate."""
+@pytest.mark.parametrize("name, old", [("m2-client", ""), ("m2", ""), ("m2-client", "m2"), ("m2-client", "m0 m1")],
+                         ids=["client", "server", "old-returner", "old-others"])
+def test_revoked_while_down(program, directory, name, old):
+    """[peer-12] No member has seen that certificate since its revocation.  Members in `old` run the previous release."""
     ca = Authority(directory, "ca")
-    with three(program, ca, has_pair=True) as cluster:
-        cluster.lead("m0")
+    with three(program, ca, has_pair=True, old=old.split()) as cluster:
+        *others, revoked = cluster.members.values()
         all_links(cluster)
-        _, follower, revoked = cluster.members.values()
-        scanner, = follower.titled("entries to %x" % revoked.told_status().header.member_id)
-        with standing_still(scanner):
-            current = issue(ca, "m2-client")
-            wait_until(lambda: sum(MOVED in line for line in revoked.log()) == 4, "the links of m2 move", every=0.2)
-            ca.revoke(current)
-            wait_past(time.time() + STALL)
+        revoked.stop()
+        ca.revoke(ca.path(name + ".pem"))
+        if old == "m0 m1":
+            revoked.flags.append("--peer-crl-file=" + ca.path("ca.crl"))
+        with contextlib.closing(Client(others[0].endpoint)) as client:
+            transfer.put(client, b"confidential", b"1")
+        revoked.launch()
+        if old == "m0 m1":
+            wait_until(lambda: sum("peer connection closed" in line for line in revoked.log()) >= 2, "m2 discards what the leader sends")
+            assert not has_stored(revoked, b"confidential")
+        else:
+            check_cut_off(cluster)
+            for member in others:
+                member.stop()
+            cluster.start(others)
+            check_cut_off(cluster)
+        issue(ca, name)
+        cluster.all_write(b"readmitted")
+        cluster.hashes_agree()
+        assert has_stored(cluster.members["m2"], b"confidential")
+
+
+def test_one_way_with_crl(program, directory):
+    """With one certificate, a member that cannot connect serves over lent connections, which never move to its new certificate."""
+    certificates = Certificates(directory)
+    ca, crl = certificates.authority, "--peer-crl-file=" + certificates.authority.revoke()
+    own = ca.path("m2.pem")
+    join_files(own, *certificates.refused_files)
+    with Cluster(program, 3, scheme="https") as cluster:
+        *others, blocked = cluster.members.values()
+        for member in others:
+            member.flags = [*certificates.usual, crl]
+        blocked.flags = certificates.flags(own, own)
+        live_elsewhere(cluster, "https")
+        cluster.start()
+        cluster.all_write(b"k")
+        blocked.tells(LENDS, "m2 borrows connections")
+        renewed = ca.issue("renewed", ip=ELSEWHERE)
+        join_files(own + ".new", *renewed)
+        os.rename(own + ".new", own)
+        ca.revoke(renewed[0])
         check_cut_off(cluster)
 
 

@@ -366,7 +366,7 @@ find_unused(const Shm *shm, uint64_t member_id)
 static bool
 update_loan(Shm *shm, uint64_t member_id)
 {
-	const BackendArea *area = link_area_to(shm, member_id);
+	const BackendArea *area = link_open_to(shm, member_id);
 	const Child *unused = find_unused(shm, member_id);
 
 	if (area == NULL || area->link_urls[0] == '\0' || has_connected(shm, member_id))

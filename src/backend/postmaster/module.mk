@@ -13,6 +13,7 @@ SERVER_OBJS += src/backend/postmaster/postmaster.o
 SERVER_OBJS += src/backend/postmaster/queue.o
 SERVER_OBJS += src/backend/postmaster/relays.o
 SERVER_OBJS += src/backend/postmaster/responder.o
+SERVER_OBJS += src/backend/postmaster/revocation.o
 SERVER_OBJS += src/backend/postmaster/settings.o
 SERVER_OBJS += src/backend/postmaster/takeover.o
 SERVER_OBJS += src/backend/postmaster/tracing.o

@@ -161,6 +161,10 @@ extern bool relay_is_available(Transport transport);
 /* Gives the client's socket to a relay, and replaces it with one that leads to that relay. */
 must_check extern bool relay_attach(Connection *connection);
 
+/* ---- revocation.c ---- */
+/* Ends the connections whose certificates a CRL lists.  Call it every second if there is a CRL. */
+extern void revocation_check_connections(void);
+
 /* ---- tracing.c ---- */
 /* Creates the trace ring if the flags ask for it. */
 extern void tracing_begin(void);

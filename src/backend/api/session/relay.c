@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "api/front/front.h"
+#include "base/ipc/area.h"
 #include "base/utils/log.h"
 #include "base/utils/socket.h"
 #include "network/tls/contexts.h"
@@ -47,6 +48,7 @@ typedef struct Relayed
 	uint64_t due_ns;
 	uint64_t active_ns; /* its arrival or last turn */
 	int client_waits;
+	uint32_t tls_version; /* whose CRLs have admitted the client */
 	bool is_input_over;
 	bool is_orphan;                       /* the backend has closed its side */
 	NetHttp *requests[RELAY_STREAMS_MAX]; /* not sent to the backend yet, oldest first */
@@ -281,12 +283,28 @@ relay_handshake(Relayed *relayed, uint64_t now_ns)
 							  &relayed->net) == RUSD_OK;
 }
 
+/* [session-15] */
+static bool
+relay_is_revoked(Relayed *relayed)
+{
+	uint8_t serials[SERIALS_BYTES];
+
+	if (relayed->tls_version == relay.tls_version)
+		return false;
+	relayed->tls_version = relay.tls_version;
+	stream_peer_serials(&relayed->stream, serials, sizeof(serials));
+	if (!tls_context_revokes(tls_contexts_get(TLS_CLIENTS), (Bytes){serials, sizeof(serials)}))
+		return false;
+	session_log_revoked(relayed->connection.peer);
+	return true;
+}
+
 static bool
 relay_serve(Relayed *relayed, uint64_t now_ns)
 {
 	relayed->client_waits = 0;
-	if (now_ns >= relayed->deadline_ns || !relay_read_client(relayed, now_ns) ||
-		!relay_read_backend(relayed))
+	if (now_ns >= relayed->deadline_ns || relay_is_revoked(relayed) ||
+		!relay_read_client(relayed, now_ns) || !relay_read_backend(relayed))
 		return false;
 	relayed->due_ns = net_session_timers(relayed->net, now_ns);
 	if (!relay_write_client(relayed) || !relay_write_backend(relayed))
@@ -412,6 +430,7 @@ relay_add(const RelayMessage *message, int client, int backend)
 		relay_evict(relayed->active_ns);
 	relay_memory_init(&relayed->memory);
 	relayed->phase = SESSION_HANDSHAKE;
+	relayed->tls_version = relay.tls_version;
 	relayed->deadline_ns = message->sent_ns + TLS_HANDSHAKE_NS;
 	relayed->connection = message->connection;
 	relayed->connection.socket = client;
@@ -447,6 +466,8 @@ relay_receive(int channel)
 		if (count == 0 || !tls_contexts_import(TLS_CLIENTS, descriptors[0]))
 			_exit(1);
 		relay.tls_version = message.tls_version;
+		for (size_t i = 0; i < relay.count; i++)
+			relay.all[i]->due_ns = 0;
 	}
 	if (count > 0)
 		close(descriptors[0]);

@@ -15,6 +15,8 @@
 #include "base/ipc/area.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/process.h"
+#include "base/ipc/revocation.h"
+#include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "network/tls/contexts.h"
 #include "session_int.h"
@@ -34,6 +36,12 @@ log_refused(const char *peer, Status status, const char *why)
 		return;
 	}
 	log_warn(message, LOG_TEXT("remote-addr", peer), LOG_TEXT("error", why));
+}
+
+void
+session_log_revoked(const char *peer)
+{
+	log_warn("closing a connection: its certificate is revoked", LOG_TEXT("remote-addr", peer));
 }
 
 /* Logs a finished handshake. */
@@ -105,16 +113,26 @@ handshake_of_relay(int socket, uint64_t deadline_ns)
 																	 : HANDSHAKE_ABANDONED;
 }
 
+void
+session_publish_serials(const Stream *stream)
+{
+	uint8_t serials[SERIALS_BYTES];
+
+	if (!config_has_crl())
+		return;
+	stream_peer_serials(stream, serials, sizeof(serials));
+	revocation_publish(my_area, serials);
+}
+
 Status
 session_handshake(const Connection *connection, Stream *stream, uint64_t deadline_ns)
 {
-	HandshakeOutcome outcome;
+	HandshakeOutcome outcome = HANDSHAKE_PLAIN;
 
-	if (connection->transport == TRANSPORT_PLAIN)
-		return RUSD_OK;
-	outcome = connection->listener == LISTENER_METRICS
-				  ? handshake_of_relay(connection->socket, deadline_ns)
-				  : handshake_advance(connection, stream, deadline_ns);
+	if (connection->transport != TRANSPORT_PLAIN)
+		outcome = connection->listener == LISTENER_METRICS
+					  ? handshake_of_relay(connection->socket, deadline_ns)
+					  : handshake_advance(connection, stream, deadline_ns);
 	if (outcome == HANDSHAKE_WAITS)
 		return RUSD_AGAIN;
 	count(my_area, COUNTER_TLS_REFUSED, outcome == HANDSHAKE_REFUSED);
@@ -122,6 +140,7 @@ session_handshake(const Connection *connection, Stream *stream, uint64_t deadlin
 	count(my_area, COUNTER_TLS_RESUMED, outcome == HANDSHAKE_RESUMED);
 	if (!handshake_has_succeeded(outcome))
 		return RUSD_INVALID;
+	session_publish_serials(stream);
 	atomic_store_explicit(&my_area->established, my_generation, memory_order_relaxed);
 	return RUSD_OK;
 }

@@ -31,6 +31,7 @@
 #include "base/ipc/reachability.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
+#include "base/ipc/revocation.h"
 #include "base/ipc/slot.h"
 #include "base/ipc/terminate.h"
 #include "base/port/discard.h"
@@ -822,10 +823,22 @@ close_if_unreachable(Session *session)
 	session->lost = true;
 }
 
+/* [session-15] */
+static void
+close_if_revoked(Session *session)
+{
+	if (likely(!revocation_applies(my_shm, my_slot)) || session->lost ||
+		session->phase > SESSION_SERVES)
+		return;
+	session_log_revoked(session->from->peer);
+	session->lost = true;
+}
+
 static void
 run_phases(Session *session)
 {
 	session->wanted = session->reads = 0;
+	close_if_revoked(session);
 	close_if_unreachable(session);
 	if (unlikely(session->phase < SESSION_SERVES))
 		opening_turn(session);

@@ -104,6 +104,7 @@ handshake_has_succeeded(HandshakeOutcome outcome)
 /* The part of session_handshake() that needs no shared memory. */
 extern HandshakeOutcome handshake_advance(const Connection *connection, Stream *stream,
 										  uint64_t deadline_ns);
+extern void session_log_revoked(const char *peer);
 extern NetLimits session_net_limits(Serves serves, const Stream *stream);
 
 /* The first thing that a backend does: it keeps the right to write `places` slots from my_slot on. */

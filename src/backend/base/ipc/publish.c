@@ -17,6 +17,7 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/published.h"
 #include "base/ipc/requests.h"
+#include "base/ipc/revocation.h"
 #include "base/ipc/root.h"
 #include "base/ipc/terminate.h"
 #include "shmem_int.h"
@@ -465,6 +466,32 @@ terminate_notice_read(const Shm *shm, uint32_t slot, TerminateNotice *notice)
 	const SlotHead *head = &shm->heads[slot];
 
 	return try_read_words(&head->end_change_count, head->end_words, notice, sizeof(*notice));
+}
+
+/* ==== revoked certificates ==== */
+
+void
+revocation_publish(BackendArea *area, const uint8_t serials[static SERIALS_BYTES])
+{
+	publish_words(&area->serials_change_count, area->serials, serials, SERIALS_BYTES);
+}
+
+uint32_t
+revocation_read(const BackendArea *area, uint8_t serials[static SERIALS_BYTES])
+{
+	uint64_t count = atomic_load(&area->serials_change_count);
+
+	return try_read_words(&area->serials_change_count, area->serials, serials, SERIALS_BYTES) &&
+				   atomic_load(&area->serials_change_count) == count
+			   ? (uint32_t) count
+			   : 0;
+}
+
+void
+revocation_notify(Shm *shm, uint32_t slot, uint32_t publication)
+{
+	if (atomic_exchange(&shm->heads[slot].revoked, publication) != publication)
+		latch_set(&shm->latches[slot]);
 }
 
 /* ==== when the log has reached a position ==== */

@@ -589,21 +589,44 @@ link_accept(Shm *shm, uint32_t slot, const LinkPiece *piece, uint8_t *place)
 		latch_set(&shm->latches[PROC_RAFT]);
 }
 
-const BackendArea *
-link_area_to(const Shm *shm, uint64_t member_id)
+static const BackendArea *
+find_open_link(const Shm *shm, uint64_t member_id, LinkKind kind, bool is_incoming)
 {
 	for (uint32_t slot = PROC_ESSENTIAL_COUNT; slot < shm_first_backend(&shm->layout); slot++)
 	{
 		const SlotHead *head = &shm->heads[slot];
 		const BackendArea *area = shm->areas[slot];
 
-		if (atomic_load_explicit(&head->state, memory_order_acquire) == SLOT_LIVE &&
-			atomic_load_explicit(&head->link, memory_order_relaxed) == LINK_CONTROL &&
-			atomic_load_explicit(&head->member_id, memory_order_relaxed) == member_id &&
-			atomic_load_explicit(&area->link_is_up, memory_order_acquire) != 0)
+		if (atomic_load_explicit(&head->state, memory_order_acquire) != SLOT_LIVE)
+			continue;
+		if ((is_incoming ? atomic_load(&area->link_member) == member_id
+						 : atomic_load(&head->link) == kind &&
+							   atomic_load(&head->member_id) == member_id) &&
+			atomic_load(&area->link_open_as) == kind)
 			return area;
 	}
 	return NULL;
+}
+
+const BackendArea *
+link_open_to(const Shm *shm, uint64_t member_id)
+{
+	return find_open_link(shm, member_id, LINK_CONTROL, false);
+}
+
+bool
+link_entries_are_open(const Shm *shm, uint64_t member_id)
+{
+	return find_open_link(shm, member_id, LINK_ENTRIES, false) != NULL &&
+		   find_open_link(shm, member_id, LINK_ENTRIES, true) != NULL;
+}
+
+const BackendArea *
+link_area_to(const Shm *shm, uint64_t member_id)
+{
+	const BackendArea *area = link_open_to(shm, member_id);
+
+	return area != NULL && atomic_load(&area->link_is_up) != 0 ? area : NULL;
 }
 
 uint64_t

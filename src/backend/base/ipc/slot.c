@@ -195,6 +195,7 @@ begin_life(Shm *shm, uint32_t slot, LinkKind link, uint64_t member_id)
 	atomic_store_explicit(&head->pid, 0, memory_order_relaxed);
 	atomic_store_explicit(&head->link, link, memory_order_relaxed);
 	atomic_store_explicit(&head->member_id, member_id, memory_order_relaxed);
+	atomic_store_explicit(&head->revoked, 0, memory_order_relaxed);
 	atomic_store_explicit(&head->end_change_count, 0, memory_order_relaxed);
 	for (size_t i = 0; i < lengthof(head->end_words); i++)
 		atomic_store_explicit(&head->end_words[i], 0, memory_order_relaxed);

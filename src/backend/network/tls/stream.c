@@ -224,18 +224,20 @@ stream_server_fingerprint(const Stream *stream)
 void
 stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size)
 {
-	const STACK_OF(X509) *chain = SSL_get0_verified_chain(stream->ssl);
 	const uint8_t *end = buffer + size;
+	RevocableWalk walk = {0};
 
-	for (int i = 0; i < sk_X509_num(chain); i++)
+	memset(buffer, 0, size);
+	if (stream->ssl == NULL)
+		return;
+	walk.verified = SSL_get0_verified_chain(stream->ssl);
+	walk.presented = SSL_get_peer_cert_chain(stream->ssl);
+	for (X509 *certificate; (certificate = next_revocable(&walk)) != NULL;)
 	{
-		X509 *certificate = sk_X509_value(chain, i);
 		const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
 		int length = i2d_ASN1_INTEGER(serial, NULL);
-		/* As in a handshake, a CRL does not apply to a root CA. */
-		bool is_root = i > 0 && (X509_get_extension_flags(certificate) & EXFLAG_SS) != 0;
 
-		if (is_root || length <= 0 || length > UINT8_MAX || length >= end - buffer)
+		if (length <= 0 || length > UINT8_MAX || length >= end - buffer)
 			continue;
 		*buffer++ = (uint8_t) length;
 		(void) i2d_ASN1_INTEGER(serial, &buffer);

@@ -151,6 +151,16 @@ must_check extern Status trust_install(TlsContext *context, bool advertises);
 must_check extern bool trust_prepare(TlsContext *context, X509_STORE_CTX *request);
 /* Empties the store if it has grown too large.  No verification may be in progress. */
 extern void trust_trim(TlsContext *context);
+/* A walk over the certificates of a handshake to which the CRLs apply, the verified chain first. */
+typedef struct RevocableWalk
+{
+	const STACK_OF(X509) * verified;
+	const STACK_OF(X509) * presented;
+	int next;
+} RevocableWalk;
+
+/* Returns NULL at the end. */
+extern X509 *next_revocable(RevocableWalk *walk);
 /* Compares only the serial number.  Also returns true if it cannot tell. */
 extern bool trust_is_revoked(const TlsContext *context, const X509 *certificate);
 extern void trust_release(TlsContext *context);

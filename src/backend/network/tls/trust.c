@@ -168,6 +168,27 @@ trust_release(TlsContext *context)
 
 /* ---- revocation ---- */
 
+/*
+ * Only serial numbers are compared, so a CRL of another CA can list a certificate by accident.  That
+ * must not happen to a root CA, which is therefore skipped unless the other side presents it.
+ */
+X509 *
+next_revocable(RevocableWalk *walk)
+{
+	int verified_count = Max(sk_X509_num(walk->verified), 0);
+
+	while (walk->next < verified_count)
+	{
+		X509 *certificate = sk_X509_value(walk->verified, walk->next++);
+
+		if (walk->next == 1 || (X509_get_extension_flags(certificate) & EXFLAG_SS) == 0)
+			return certificate;
+	}
+	if (walk->next - verified_count >= sk_X509_num(walk->presented))
+		return NULL;
+	return sk_X509_value(walk->presented, walk->next++ - verified_count);
+}
+
 static bool
 lists_serial(const TrustImage *image, Bytes der)
 {

@@ -111,26 +111,17 @@ is_allowed(Stream *stream, X509 *certificate)
 	return true;
 }
 
-/*
- * Returns a certificate that is revoked, or NULL.  Only serial numbers are compared.  So a
- * certificate also counts as revoked if another authority has revoked one with the same number.
- * This must not happen to a self-signed authority, so those in the chain are not checked.  An
- * administrator who no longer trusts such an authority removes it from the trusted ones.
- */
 static X509 *
 find_revoked(const TlsContext *context, X509_STORE_CTX *store_context)
 {
-	const STACK_OF(X509) *shown = X509_STORE_CTX_get0_untrusted(store_context);
-	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store_context);
+	RevocableWalk walk = {.verified = X509_STORE_CTX_get0_chain(store_context),
+						  .presented = X509_STORE_CTX_get0_untrusted(store_context)};
+	X509 *certificate;
 
-	for (int i = 0; i < sk_X509_num(shown); i++)
-		if (trust_is_revoked(context, sk_X509_value(shown, i)))
-			return sk_X509_value(shown, i);
-	for (int i = 0; i < sk_X509_num(chain); i++)
-		if ((X509_get_extension_flags(sk_X509_value(chain, i)) & EXFLAG_SS) == 0 &&
-			trust_is_revoked(context, sk_X509_value(chain, i)))
-			return sk_X509_value(chain, i);
-	return NULL;
+	while ((certificate = next_revocable(&walk)) != NULL)
+		if (trust_is_revoked(context, certificate))
+			break;
+	return certificate;
 }
 
 /* [tls-9] The handshake proves that the other side also has the key. */

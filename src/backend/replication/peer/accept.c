@@ -47,6 +47,8 @@
 
 /* Within this time the other side must have sent a valid hello. */
 #define HANDSHAKE_NS (UINT64_C(10000) * NS_PER_MS)
+/* A link closes if its messages have been held for this long. */
+#define HELD_NS (UINT64_C(3000) * NS_PER_MS)
 #define SLEEP_MS 1000
 /* How often the process checks whether another node runs as the same member. */
 #define DOUBLE_MS 10
@@ -88,6 +90,8 @@ typedef struct Acceptor
 	ProposalWriter writer;
 	/* At most the messages that one read completes, because the wire is paused meanwhile. */
 	STAILQ_HEAD(, QueuedMessage) backlog;
+	/* Since when the backlog has been held because the member is cut off; otherwise 0. */
+	uint64_t held_since_ns;
 	bool must_wake; /* a message for which raft must be woken is in the ring */
 } Acceptor;
 
@@ -194,7 +198,7 @@ welcome(Acceptor *acceptor)
 	char request_max[16], level[16];
 	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max},
 								   {PEER_LEVEL, level},
-								   {PEER_BORROWS, "1"},
+								   {PEER_BORROWS, peer_loans_are_allowed() ? "1" : "0"},
 								   {PEER_COMPACT, "1"}};
 
 	acceptor->is_accepted = true;
@@ -207,7 +211,11 @@ welcome(Acceptor *acceptor)
 	atomic_store_explicit(&my_area->link_incarnation, hello->incarnation, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_member, hello->from, memory_order_release);
 	if (acceptor->serves)
+	{
+		acceptor->wire->transfer_peer = hello->from;
 		return;
+	}
+	atomic_store(&my_area->link_open_as, acceptor->is_control ? LINK_CONTROL : LINK_ENTRIES);
 	snprintf(my_area->what, sizeof(my_area->what), "%s from %" PRIx64,
 			 acceptor->is_control ? "control" : "entries", hello->from);
 	process_title("peer %s", my_area->what);
@@ -255,8 +263,8 @@ peer_accept_judge(Acceptor *acceptor)
 		if (status != RUSD_OK)
 			code = status == RUSD_AGAIN ? PEER_CODE_UNKNOWN : PEER_CODE_CORRUPT;
 	}
-	/* The hello of a barred member waits, because its certificate may be what lifts the bar. */
-	if (code == PEER_CODE_UNKNOWN || (code == 0 && !peer_revocation_admits(acceptor->hello.from)))
+	if (code == PEER_CODE_UNKNOWN ||
+		(code == 0 && acceptor->serves && peer_is_cut_off(acceptor->hello.from)))
 		return;
 	acceptor->came_ns = 0;
 	if (code == 0)
@@ -298,7 +306,6 @@ peer_accept_on_open(void *arg, const char *path, const NetLinkField *fields, uin
 		peer_accept_refuse(acceptor, PEER_CODE_OTHER, "the connection was lent to another member");
 		return;
 	}
-	peer_revocation_attribute(hello->from);
 	acceptor->members = configuration_count();
 	acceptor->came_ns = clock_os.monotonic_ns(&clock_os);
 	peer_accept_judge(acceptor);
@@ -328,6 +335,18 @@ backlog_drain(Acceptor *acceptor)
 {
 	QueuedMessage *message;
 
+	/* [peer-12] The link in the other direction may be about to open, so nothing is dropped yet. */
+	if (unlikely(!STAILQ_EMPTY(&acceptor->backlog)) && peer_is_cut_off(acceptor->hello.from))
+	{
+		uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+
+		if (acceptor->held_since_ns == 0)
+			acceptor->held_since_ns = now_ns;
+		acceptor->wire->is_paused = true;
+		acceptor->wire->is_lost |= now_ns - acceptor->held_since_ns > HELD_NS;
+		return;
+	}
+	acceptor->held_since_ns = 0;
 	acceptor->must_wake |= !STAILQ_EMPTY(&acceptor->backlog);
 	while ((message = STAILQ_FIRST(&acceptor->backlog)) != NULL &&
 		   proposal_put(&acceptor->writer, &message->piece, message->bytes, &message->offset))
@@ -382,7 +401,7 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 		return;
 	}
 	piece = (ProposalPiece){.total_length = frame->length};
-	if (!STAILQ_EMPTY(&acceptor->backlog) ||
+	if (!STAILQ_EMPTY(&acceptor->backlog) || peer_is_cut_off(acceptor->hello.from) ||
 		!proposal_put(&acceptor->writer, &piece, (const uint8_t *) frame, &offset))
 		backlog_add(acceptor, &piece, (const uint8_t *) frame, offset);
 	acceptor->must_wake |=
@@ -433,7 +452,7 @@ acceptor_sleep_ms(const Acceptor *acceptor)
 {
 	if (acceptor->is_draining)
 		return PEER_DRAIN_POLL_MS;
-	return acceptor->came_ns != 0 ? DOUBLE_MS : SLEEP_MS;
+	return acceptor->came_ns != 0 || acceptor->held_since_ns != 0 ? DOUBLE_MS : SLEEP_MS;
 }
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -547,13 +566,11 @@ peer_accept_main(const Connection *connection)
 	tls_expect_hosts(peer_places_hosts);
 	if (!session_secure(connection, &wire.stream))
 		_exit(0);
-	peer_revocation_register(&wire.stream);
 	if (resolves)
 		confine(CONFINE_PEER_INCOMING);
 	switch (hear_speech(&wire.stream))
 	{
 		case SPEAKS_HTTP:
-			peer_revocation_register(NULL);
 			close(listener);
 			confine(CONFINE_BACKEND);
 			front_peer_page = (FrontPeerPage){.path = PROBE_PATH, .serve = serve_probe};
@@ -595,7 +612,7 @@ peer_lend_main(void)
 	 * may answer by now, and that one would close the connection.  If there is no such URL, the
 	 * postmaster starts the process again after a while.
 	 */
-	area = link_area_to(my_shm, to);
+	area = link_open_to(my_shm, to);
 	if (area == NULL)
 		_exit(0);
 	memcpy(text, area->link_urls, sizeof(text));

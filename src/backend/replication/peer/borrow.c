@@ -157,7 +157,7 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 	Stream local;
 	uint64_t lender = read_lender(wire, address);
 
-	if (lender == 0 || !peer_revocation_admits(lender))
+	if (lender == 0 || !peer_loans_are_allowed())
 		return;
 	if (listener < 0)
 	{
@@ -172,7 +172,8 @@ peer_borrow(PeerWire *wire, const char *address, int listener, uint64_t name)
 	atomic_store_explicit(&my_area->link_lender, lender, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_loan, name, memory_order_release);
 	peer_wake_links_to(my_shm, lender);
-	while (!stop_requested && !relay_is_done(in) && !relay_is_done(out) && !peer_is_revoked())
+	while (!stop_requested && !relay_is_done(in) && !relay_is_done(out) &&
+		   !peer_wire_is_revoked(wire))
 	{
 		bool progressed;
 		int file;

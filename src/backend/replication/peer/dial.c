@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <sys/random.h>
 
+#include "api/session/session.h"
 #include "base/ipc/area.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/slot.h"
@@ -123,9 +124,6 @@ connect_by(const PeerRoute *route, PeerWire *wire, const char **error)
 	dial.event = WAIT_EVENT_HANDSHAKE;
 	dial.wait.deadline = outbound_now() + (int64_t) TLS_HANDSHAKE_NS;
 	status = peer_handshake(wire, route->url, &dial.wait);
-	/* Other URLs are only hints, and may belong to other members. */
-	if (wire->stream.is_revoked && route->url < route->places.urls + route->places.stored_count)
-		peer_revocation_found();
 	if (status == RUSD_TIMEOUT)
 		*error = "handshake timed out";
 	return status;
@@ -145,8 +143,7 @@ peer_reach(PeerRoute *route, PeerWire *wire)
 							 clock_os.monotonic_ns(&clock_os));
 		if (status == RUSD_OK)
 		{
-			if (!peer_route_has_loan(route))
-				peer_revocation_dialled(&wire->stream, route->to);
+			session_publish_serials(&wire->stream);
 			return RUSD_OK;
 		}
 		if (!stop_requested)

@@ -136,13 +136,13 @@ peer_fetch_on_open(void *arg, const char *path, const NetLinkField *fields, uint
 	(void) path;
 	(void) fields;
 	(void) count;
-	if (!peer_revocation_admits(fetch->from))
+	if (peer_is_cut_off(fetch->from))
 	{
 		fetch->wire.is_lost = true;
 		return;
 	}
 	fetch->is_open = true;
-	fetch->wire.disk_bound_peer = fetch->from;
+	fetch->wire.disk_bound_peer = fetch->wire.transfer_peer = fetch->from;
 	peer_route_leads(&fetch->route);
 	log_info("fetching a snapshot from a peer", LOG_ID("remote-peer-id", fetch->from));
 }

@@ -13,6 +13,7 @@
  */
 #include "rusd.h"
 
+#include "api/session/session.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
@@ -81,7 +82,7 @@ try_address(PeerTrial *trial, const ConfigUrl *url, const struct addrinfo *addre
 		status = trial->move_link(trial->arg, &next, url, wait);
 		if (status == RUSD_OK)
 		{
-			peer_revocation_dialled(&trial->wire->stream, trial->route->to);
+			session_publish_serials(&trial->wire->stream);
 			log_info("moved a peer link to a connection with the current certificates",
 					 LOG_ID("remote-peer-id", trial->route->to),
 					 LOG_TEXT("link", trial->route->link));
@@ -90,7 +91,7 @@ try_address(PeerTrial *trial, const ConfigUrl *url, const struct addrinfo *addre
 	}
 	trial->found_revoked |= stream->is_revoked;
 	memcpy(error, stream->error, STREAM_ERROR_SIZE);
-	peer_wire_discard(&next);
+	peer_wire_close(&next);
 	return status == RUSD_OK;
 }
 
@@ -142,7 +143,11 @@ run_trial(PeerTrial *trial)
 			log_info("new connections to a peer work again", LOG_ID("remote-peer-id", route->to));
 	}
 	else if (!trial->is_cancelled && trial->found_revoked)
-		peer_revocation_found();
+	{
+		log_warn("closing a peer link: the peer now presents a revoked certificate",
+				 LOG_ID("remote-peer-id", route->to), LOG_TEXT("link", route->link));
+		trial->wire->is_lost = true;
+	}
 	else if (!trial->is_cancelled && ++trial->failures >= FAILURES_MIN &&
 			 condition_raise(my_area, CONDITION_PEER_CANNOT_RECONNECT, route->to))
 		log_error("could not open a test connection to a peer: keeping the open link, which a "

@@ -111,7 +111,7 @@ peer_wire_wait(PeerWire *wire, bool is_blocked, int limit_ms, WaitEvent event)
 									 wire->stream.pending ? 0 : limit_ms, event);
 	/* Reset the latch before the caller looks for work, so that no wake-up is lost. */
 	latch_reset(my_latch);
-	if (peer_is_revoked())
+	if (peer_wire_is_revoked(wire))
 		wire->is_lost = true;
 	else if (wire->is_paused)
 		restart_timeout(wire, clock_os.monotonic_ns(&clock_os));
@@ -226,13 +226,6 @@ peer_wire_is_silent(PeerWire *wire, uint64_t now_ns)
 
 void
 peer_wire_close(PeerWire *wire)
-{
-	peer_revocation_register(NULL);
-	peer_wire_discard(wire);
-}
-
-void
-peer_wire_discard(PeerWire *wire)
 {
 	if (wire->link != NULL)
 		net_link_destroy(wire->link);

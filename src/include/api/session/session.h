@@ -83,6 +83,9 @@ typedef struct RelayMessage
  */
 must_check extern bool session_secure(const Connection *connection, Stream *stream);
 
+/* [pm-14] Subjects this slot's new connection to later CRLs.  session_secure() does that itself. */
+extern void session_publish_serials(const Stream *stream);
+
 /*
  * A backend passes NULL as `secured`.  This function then gives up the rights to shared memory
  * (shm_restrict()), and performs the handshake.

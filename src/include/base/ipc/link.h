@@ -63,6 +63,10 @@ extern Status link_peek(const Shm *shm, uint32_t slot, LinkPiece *piece);
 extern void link_accept(Shm *shm, uint32_t slot, const LinkPiece *piece, uint8_t *place);
 
 /* ---- any process ---- */
+/* Returns the area of the control link to that member, or NULL if the link is not open. */
+extern const BackendArea *link_open_to(const Shm *shm, uint64_t member_id);
+/* Are the entries links to and from that member both open? */
+extern bool link_entries_are_open(const Shm *shm, uint64_t member_id);
 /* Returns the area of the control link to that member, or NULL if the link is not up. */
 extern const BackendArea *link_area_to(const Shm *shm, uint64_t member_id);
 /* Returns when that link came up, by the monotonic clock, or 0 if it is not up. */

@@ -82,6 +82,7 @@ typedef struct SlotHead
 	_Atomic uint64_t end_words[END_NOTICE_WORDS];
 	/* The process that has a group of slots from this one on, even while it has no connection; else 0. */
 	_Atomic int32_t group_pid;
+	_Atomic uint32_t revoked; /* see ipc/revocation.h */
 } SlotHead;
 
 typedef struct SlotAck

@@ -168,6 +168,7 @@ RUSD_FAULT(archive_record_assumed, "a child without its seed's record counts as 
 RUSD_FAULT(archive_choice_extended, "a member that has tried another token extends what a choice has replaced")
 RUSD_FAULT(archive_old_directory_frees, "any earlier directory keeps a replaced cluster from being held")
 RUSD_FAULT(archive_same_number_missed, "a restore overlooks a descendant with the number of a choice")
+RUSD_FAULT(revoked_certificate_stays, "a client connection outlives the revocation of its certificate")
 RUSD_FAULT(first_turns_unlimited, "new responses always send ahead of the round robin")
 RUSD_FAULT(first_turns_share_list, "a long response waits for all new ones after each turn")
 RUSD_FAULT(overtaking_stops_queue, "short responses that overtook the queue count against its limit")

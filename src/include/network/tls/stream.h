@@ -106,8 +106,8 @@ extern bool stream_forbids_h2(const Stream *stream);
 /* Returns the last common name in the other side's verified certificate, or "" if there is none. */
 extern const char *stream_peer_name(const Stream *stream, char *buffer, size_t size);
 /*
- * Writes the serial numbers of the other side's verified chain for tls_context_revokes(), leaf first
- * and as many as fit.  Each is a length byte and DER.  The caller must zero the buffer first.
+ * Writes the serial numbers that the handshake has checked against the CRLs, for tls_context_revokes():
+ * leaf first, and as many as fit.  Each is a length byte and DER.  The rest of the buffer is zeroed.
  */
 extern void stream_peer_serials(const Stream *stream, uint8_t *buffer, size_t size);
 /* Identifies the certificates that the server has presented to a connecting stream. */

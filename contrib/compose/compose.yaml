@@ -19,6 +19,7 @@ x-member: &member
 
 x-cluster: &cluster
   ETCD_DATA_DIR: /var/lib/etcd/data
+  ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: rusd1=http://rusd1:2380,rusd2=http://rusd2:2380,rusd3=http://rusd3:2380
   ETCD_INITIAL_CLUSTER_STATE: auto

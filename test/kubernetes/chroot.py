@@ -5,9 +5,11 @@ test/kubernetes/chroot.py
 from __future__ import annotations
 
 import contextlib
+import errno
 import json
 import os
 import re
+import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -45,10 +47,10 @@ def succeeds(root: str, user: int, *words: str) -> bool:
 
 
 @contextlib.contextmanager
-def container(root: str, user: int, endpoint: str, **variables: str) -> Iterator[None]:
+def container(root: str, user: int, endpoint: str, *login: str, **variables: str) -> Iterator[None]:
     with subprocess.Popen(inside(root, user, *json.loads(SETTINGS["CMD"]), ETCD_LOG_LEVEL="error", **variables)) as server:
         try:
-            wait_until(lambda: server.poll() is not None or succeeds(root, user, "etcdctl", "--endpoints", endpoint, "put", "key", "value"), "a put", SLOW_DISK)
+            wait_until(lambda: server.poll() is not None or succeeds(root, user, "etcdctl", "--endpoints", endpoint, *login, "put", "key", "value"), "a put", SLOW_DISK)
             check(server.poll() is None, "the server has exited")
             yield
         finally:
@@ -63,9 +65,19 @@ def test_size(root: str) -> None:
 
 def test_defaults(root: str) -> None:
     """Any user can serve, back up and restore.  127.0.0.2 stands for an address other than localhost."""
-    with container(root, 12345, "127.0.0.2:2379"):
+    with container(root, 12345, "127.0.0.1:2379"):
+        with socket.socket() as client:
+            check(client.connect_ex(("127.0.0.2", 2379)) == errno.ECONNREFUSED, "it listens only on localhost")
         check(succeeds(root, 12345, "/usr/local/bin/etcdctl", "snapshot", "save", "/tmp/saved.db"), "a backup")
     check(succeeds(root, 12345, "etcdutl", "snapshot", "restore", "/tmp/saved.db", "--data-dir", "restored"), "a restore")
+
+
+def test_example_of_the_manual(root: str) -> None:
+    """Other hosts can connect, and need the password."""
+    example = Path(TOP, "doc/installation.md").read_text().partition("    podman run ")[2].partition("\n\n")[0]
+    variables = {name: value or "secret" for name, value in re.findall(r"-e (\w+)=?(\S*)", example)}
+    with container(root, 0, "127.0.0.2:2379", "--user=root:secret", **variables):
+        check(not succeeds(root, 0, "etcdctl", "--endpoints=127.0.0.2:2379", "get", "key"), "an anonymous client reads")
 
 
 def test_variables(root: str) -> None:

@@ -25,17 +25,20 @@ def containerfile() -> None:
     print("# the drop-in image has %.1f MB, the Debian variant %.1f MB" % (size / 1e6, os.path.getsize(DIR + "/images/built-debian.tar") / 1e6))
     check(size <= SIZE_LIMIT, "the drop-in image has %d bytes" % size)
     url = "http://0.0.0.0:1234"
-    ways: dict[str, tuple[int, dict[str, Any]]] = {
-        "default": (2379, {}),
-        "variables": (1234, {"env": variables({"ETCD_LISTEN_CLIENT_URLS": url, "ETCD_ADVERTISE_CLIENT_URLS": url, "ETCD_DATA_DIR": "/tmp/data"})}),
-        "flags": (1234, {"command": ["etcd", "--listen-client-urls", url, "--advertise-client-urls", url, "--data-dir", "/tmp/data"]})}
+    outside, inside = {"httpGet": {"path": "/readyz", "port": 1234}}, {"exec": {"command": ["etcdctl", "endpoint", "health"]}}
+    ways: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
+        "default": (inside, {}),
+        "variables": (outside, {"env": variables({"ETCD_LISTEN_CLIENT_URLS": url, "ETCD_ADVERTISE_CLIENT_URLS": url, "ETCD_DATA_DIR": "/tmp/data"})}),
+        "flags": (outside, {"command": ["etcd", "--listen-client-urls", url, "--advertise-client-urls", url, "--data-dir", "/tmp/data"]})}
     with Namespace("image") as space:
         for target, user in (("drop-in", 12345), ("debian", 2379)):
-            for way, (port, container) in ways.items():
-                probe = {"httpGet": {"path": "/readyz", "port": port}, "periodSeconds": 2, "timeoutSeconds": 10}
+            for way, (handler, container) in ways.items():
+                probe = {**handler, "periodSeconds": 2, "timeoutSeconds": 10}
                 space.pod("%s-%s" % (target, way), "image", {"image": "localhost/built:" + target, "readinessProbe": probe, **container}, user)
         space.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=%ds" % LIMIT)
         for pod in ("drop-in-default", "debian-default"):
+            address = space.get("pods")[pod]["status"]["podIP"]
+            check(space.tries(pod, "etcdctl", "--endpoints=%s:2379" % address, "get", "key").returncode != 0, pod + " listens only on localhost")
             for command in ("etcdctl put key value", "etcdctl snapshot save /tmp/saved.db", "etcdutl snapshot restore /tmp/saved.db --data-dir /tmp/restored"):
                 space.kubectl("exec", pod, "--", *command.split())
         space.kubectl("exec", "debian-default", "--", "sh", "-c", "rusd_witness --version")

@@ -87,7 +87,7 @@ def test_every_compilation_has_cppflags(directory):
 def test_image_settings(oci):
     config = oci.drop_in_config(CONTAINERFILE)
     check(config == {"Env": ["PATH=/usr/local/bin:/usr/bin"], "WorkingDir": "/var/lib/etcd", "ExposedPorts": {"2379/tcp": {}, "2380/tcp": {}},
-                     "Cmd": ["/usr/local/bin/etcd", "--default-listen-client-urls=http://0.0.0.0:2379"]}, str(config))
+                     "Cmd": ["/usr/local/bin/etcd"]}, str(config))
     for line in ("USER 2379", "COPY README /", "ENV A=$B", "ENV A b", "EXPOSE 53/udp", "CMD etcd", "FROM debian"):
         with pytest.raises(ValueError, match="cannot translate"):
             oci.drop_in_config(CONTAINERFILE + line + "\n")

@@ -178,6 +178,12 @@ def is_ready(pod: dict[str, Any]) -> bool:
     return "deletionTimestamp" not in pod["metadata"] and any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions", []))
 
 
+def settings(values: Sequence[str]) -> str:
+    """For a new release.  It is open unless it has a password."""
+    has_password = any(value.startswith("auth.existingSecret=") for value in values)
+    return "--set=" + ",".join((*NODE_VALUES, *([] if has_password else ["auth.allowAnonymous=true"]), *values))
+
+
 class Release:
     """The chart as a release with this full name."""
 
@@ -194,11 +200,11 @@ class Release:
         check(done.returncode == 0, "helm %s: %s" % (" ".join(words), done.stderr))
 
     def install(self, *values: str, chart: str = CHART) -> None:
-        self.succeeds("install", self.name, chart, "--set=" + ",".join((*NODE_VALUES, *values)))
+        self.succeeds("install", self.name, chart, settings(values))
 
     def apply(self, *values: str) -> None:
         """As a GitOps tool does it: the rendering sees no cluster."""
-        printed = script("in", "env", "KUBECONFIG=/dev/null", "helm", "-n", self.space.name, "template", self.name, CHART, "--set=" + ",".join((*NODE_VALUES, *values)))
+        printed = script("in", "env", "KUBECONFIG=/dev/null", "helm", "-n", self.space.name, "template", self.name, CHART, settings(values))
         script("in", "kubectl", "apply", "-f", "-", stdin=printed)
 
     def resize(self, count: int, *values: str) -> None:

@@ -10,15 +10,17 @@ from __future__ import annotations
 import contextlib
 import re
 import shlex
+import shutil
 import subprocess
 import time
 from pathlib import Path
 from urllib.parse import urlparse
 
 import pytest
-from chart import render, variables
+from chart import CERTIFICATES, PASSWORD, render, variables
 
 import alone
+from certs import Authority
 from node import SLOW_DISK, TOP, alive, children_of, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.alone]
@@ -32,13 +34,14 @@ class Pod:
         self.mounts = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
         volumes = {volume["name"]: volume for volume in spec["volumes"]}
         for name, path in self.mounts.items():
-            Path(self.placed(path)).mkdir(parents=True)
+            Path(self.placed(path)).mkdir(parents=True, exist_ok=True)
             secret, settings = (volumes.get(name, {}).get(kind, {}) for kind in ("secret", "configMap"))
             for item in (secret or settings).get("items", []):
                 content = objects["ConfigMap/" + settings["name"]]["data"][item["key"]] if settings else secret["secretName"] * 8
                 Path(self.placed(path), item["path"]).write_text(content)
         self.environment = {name: self.placed(value) for name, value in variables(self.container).items() if isinstance(value, str)}
         self.environment.update(PATH=build, TMPDIR=self.placed(self.mounts["scratch"]), RUSD_WAL_SEGMENT_SIZE="4MiB", RUSDCTL_COMMAND_TIMEOUT="30s")
+        self.host = urlparse(self.environment["RUSDCTL_ENDPOINTS"]).hostname
 
     def placed(self, text):
         text = text.replace("$(POD)", self.name).replace("0.0.0.0", self.address)
@@ -69,19 +72,45 @@ class Pod:
         assert self.process.poll() is None
 
 
+@contextlib.contextmanager
+def running(found):
+    with contextlib.ExitStack() as stack:
+        alone.put("/etc/hosts", "".join("%s %s\n" % (pod.address, pod.host) for pod in found))
+        for pod in found:
+            pod.launch()
+            stack.callback(pod.kill)
+        for pod in found:
+            pod.wait_ready()
+        yield
+
+
 @pytest.fixture
 def pods(build, directory):
     objects = render("auth.existingSecret=rusd-root", release="rusd")
     found = {pod.name: pod for pod in (Pod(objects, number, build, directory) for number in range(3))}
-    with contextlib.ExitStack() as stack:
-        if alone.is_inside():
-            alone.put("/etc/hosts", "".join("%s %s\n" % (pod.address, urlparse(pod.environment["RUSDCTL_ENDPOINTS"]).hostname) for pod in found.values()))
-            for pod in found.values():
-                pod.launch()
-                stack.callback(pod.kill)
-            for pod in found.values():
-                pod.wait_ready()
+    with running(found.values()) if alone.is_inside() else contextlib.nullcontext():
         yield found
+
+
+@pytest.mark.parametrize("values", [PASSWORD, CERTIFICATES, PASSWORD + "," + CERTIFICATES], ids=["password", "certificates", "both"])
+def test_open_store_is_closed(build, directory, values):
+    """Each choice protects existing data from the moment the pod serves again.  The stranger trusts the server, and has no credentials."""
+    def stranger(pod):
+        flags = ["--%s=%s" % (name, pod.environment[variable]) for name in ("endpoints", "cacert") if (variable := "RUSDCTL_" + name.upper()) in pod.environment]
+        return pod.run(shutil.which("env"), "-i", build + "/rusdctl", *flags, "get", "key", check=False)
+    pod = Pod(render("replicas=1", release="rusd"), 0, build, directory)
+    with running([pod]):
+        pod.run("rusdctl", "put", "key", "private")
+        assert "private" in stranger(pod).stdout
+    pod = Pod(render(values + ",replicas=1,auth.allowAnonymous=false", release="rusd"), 0, build, directory)
+    if "client-tls" in pod.mounts:
+        authority = Authority(directory, "ca")
+        for source, name in zip((authority.cert, *authority.issue("rusd", dns=pod.host)), ("ca.crt", "tls.crt", "tls.key")):
+            shutil.copy(source, Path(pod.placed(pod.mounts["client-tls"]), name))
+    with running([pod]):
+        refused = stranger(pod)
+        assert refused.returncode != 0 and re.search("user name is empty|certificate required", refused.stderr), refused.stdout + refused.stderr
+        assert "private" in pod.run("rusdctl", "get", "key").stdout
 
 
 def test_undo_as_in_the_manual(pods):

@@ -49,7 +49,7 @@ def there(build, tmp_path_factory):
 
 def test_places(there: Installed) -> None:
     """Everything is below DESTDIR and PREFIX."""
-    for name in ("bin/rusd", "bin/rusdctl", "bin/rusd_waldump", "share/man/man1/rusd.1", "share/doc/rusd/README",
+    for name in ("bin/rusd", "bin/rusdctl", "bin/rusd_waldump", "share/man/man1/rusd.1", "share/doc/rusd/README", "share/doc/rusd/changelog.md",
                  "share/bash-completion/completions/rusdctl", "lib/sysusers.d/rusd.conf", "share/rusd/alerts.yml", "share/rusd/dashboard.json"):
         check(os.path.isfile(there.path(name)), name)
     documents = there.path("share/doc/rusd")

@@ -281,7 +281,7 @@ def test_image(directory, arch):
 @each_architecture
 def test_chart(directory, arch):
     """Runs the rendered pod of a single member from the image that it names.  make check-kubernetes has the real kubelet."""
-    printed = run(helm(), "template", "kv", released("*.tgz"), "--kube-version=1.34.0", "--set=replicas=1,tls.peer.enabled=false", cwd=directory)
+    printed = run(helm(), "template", "kv", released("*.tgz"), "--kube-version=1.34.0", "--set=replicas=1,tls.peer.enabled=false,auth.allowAnonymous=true", cwd=directory)
     objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(printed) if each}
     statefulset = objects["StatefulSet", "kv-rusd"]["spec"]
     pod = statefulset["template"]["spec"]

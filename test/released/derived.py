@@ -81,7 +81,7 @@ def leaves(name, value):
 def of_chart(chart):
     found = dict(leaves("chart/default", yaml.safe_load(Path(chart, "values.yaml").read_text())))
     for values in CHART_VALUES:
-        done = subprocess.run([helm(), "template", "kv", chart, "--kube-version=1.34.0", "--set", "tls.peer.existingSecret=peer," + values], capture_output=True)
+        done = subprocess.run([helm(), "template", "kv", chart, "--kube-version=1.34.0", "--set", "auth.existingSecret=root," + values], capture_output=True)
         found["chart/accepts/" + values] = done.returncode == 0
     check(found["chart/accepts/replicas=1"], "helm cannot render %s" % chart)
     return found

@@ -3,13 +3,16 @@
 test/cluster/archive_versions.py
 """
 import json
+from pathlib import Path
 
 import pytest
 
 from auto import AUTO, lose_volume
 from node import wait_until
+from restores import check_restored, expected
 from s3setup import minio, shell  # noqa: F401
-from upgrade import LAST, LEVEL_15, PREVIOUS, released
+from stored import HERE, unpack
+from upgrade import LAST, released
 
 pytestmark = pytest.mark.long
 
@@ -22,28 +25,19 @@ def make_bucket(shell, minio):  # noqa: F811
         rclone mkdir s3:backups""" % minio)
 
 
-@pytest.mark.parametrize("commit", [PREVIOUS, LEVEL_15])
-def test_releases_without_buckets(shell, minio, program, commit):  # noqa: F811
-    """Their --archive-dir restores as it is, and from a copy in a bucket."""
-    node, archive = shell.node, shell.top / "archive"
+@pytest.mark.parametrize("stored", [path for kind in ("directory", "bucket") for path in sorted(Path(HERE).glob("*/backups/%s.tar.xz" % kind))],
+                         ids=lambda path: "%s-%s" % (path.parts[-3], path.name.partition(".")[0]))
+def test_stored_archives(shell, minio, stored):  # noqa: F811
+    """They restore from a copy in an object store too."""
+    node = shell.node
     make_bucket(shell, minio)
-    archive.mkdir()
-    node.program, node.flags = released(commit), ["--archive-dir=%s" % archive, "--archive-timeout=1s", "--backup-interval=1h"]
+    unpack(stored, shell.top)
+    shell.run("rclone copy archive %s; rusdctl snapshot restore --archive-remote %s --data-dir %s --initial-cluster-token restored" % (REMOTE, REMOTE, node.data))
     node.start()
-    wait_until(lambda: list(archive.glob("*.db")), "a backup", every=0.1)
-    shell.run("rusdctl put replayed value")
-    wait_until(lambda: any(b"replayed" in part.read_bytes() for part in archive.glob("*.part")), "a part", every=0.1)
-    node.program, node.flags = program, []
-    for source in "--archive archive", "--archive-remote " + REMOTE:
-        lose_volume(node)
-        shell.run("rclone copy archive %s; rusdctl snapshot restore %s --data-dir %s --initial-cluster default=http://127.0.0.1:%d "
-                  "--initial-advertise-peer-urls http://127.0.0.1:%d --initial-cluster-token restored" % (REMOTE, source, node.data, node.peer, node.peer))
-        node.start()
-        assert shell.run("rusdctl get replayed --print-value-only") == "value\n"
+    check_restored(node, expected(shell.top))
 
 
-@pytest.mark.parametrize("commit", ["f6b53d1", LAST])
-def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
+def test_upgrade_and_rollback(shell, minio, program):  # noqa: F811
     node, kept = shell.node, []
     make_bucket(shell, minio)
 
@@ -70,16 +64,16 @@ def test_upgrade_and_rollback(shell, minio, program, commit):  # noqa: F811
         restore(server, "--restore-to-revision=%d" % revision)
         save(name + "-corrected")
 
-    start(released(commit))
+    start(released(LAST))
     first = save("first")
-    add_two_histories(released(commit), "old")
+    add_two_histories(released(LAST), "old")
     assert len(shell.run("rclone lsf --dirs-only " + REMOTE).split()) == 3
     node.stop()
     start(program)
     save("upgraded")
 
     # The level has not risen.
-    restore(released(commit))
+    restore(released(LAST))
     save("rolled-back")
     node.stop()
     start(program)

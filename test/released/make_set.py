@@ -1,27 +1,36 @@
 #!/usr/bin/python3
-"""Stores data with a server, for all later ones to open: archives of data directories, and what has to be found in them.
+"""Records data directories, a snapshot and archives, with their expected contents, for all later versions to open.
 
-    make_set.py --server build/gcc/rusd --ctl build/gcc/rusdctl
+    make_set.py                                             build/gcc; replaces the set of the unreleased level
+    make_set.py --release COMMIT --server RUSD --ctl RUSDCTL    a release; adds only files that its set lacks
 
-They go into a folder beside this file, named by the commit that the server tells.  README says when a set is made.
+README says when to record a set.
 
 test/released/make_set.py
 """
 from __future__ import annotations
 
 import argparse
+import contextlib
+import functools
 import os
-import re
+import shutil
 import signal
-import subprocess
 import sys
+import tarfile
 import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from names import all_names
-from stored import (HERE, NO_PASSWORD, Client, Member, administer, pack, peer_url, read_state, secret_of, take_addresses, wait_until,
-                    write_state)
+sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder) for folder in ("lib", "cluster")]
+from content import run, told
+from names import PARAMETERS, all_names
+from node import TOP, Node, check, free_ports
+from running import Running
+from stored import (ARCHIVING, AUTO, CHEAP, CURRENT, HERE, LEVEL, NO_PASSWORD, PEER_PORT, ROOT, Client, Member, administer, as_user, backups, optional,
+                    pack, peer_url, permit_twice, read_state, save, secret_of, take_addresses, wait_until, write_state)
+from upgrade import LAST, LAST_LEVEL
 
 FLAGS = ("--wal-segment-size=1MiB", "--wal-keep-size=0", "--snapshot-catchup-entries=0")
 RARELY, OFTEN = ("--checkpoint-interval=24h",), ("--checkpoint-interval=1s",)
@@ -89,8 +98,8 @@ def users(client: Client) -> None:
         client.call("KV/Put", m("PutRequest", key=b"leased/of " + user.encode(), lease=1))
     change("UserChangePassword", name="ann", password=secret_of("ann"))         # enters the restriction log
     # A terabyte for the prefix "k/", and a million writes a second for ann.
-    administer(client, "BudgetSet", b"\x12\x02k/\x18\x80\x80\x80\x80\x80\x20")
-    administer(client, "BudgetSet", b"\x0a\x03ann\x20\xc0\x84\x3d")
+    optional(client, "BudgetSet", b"\x12\x02k/\x18\x80\x80\x80\x80\x80\x20")
+    optional(client, "BudgetSet", b"\x0a\x03ann\x20\xc0\x84\x3d")
 
 
 def fill(client: Client) -> None:
@@ -234,22 +243,191 @@ def cluster(program: str, folder: str) -> str:
                 member.remove()
 
 
+def rolled_back(program: str, later: str, folder: str) -> None:
+    """The member ran a later version in between, and was killed each time.  Before 0.12.0, this leaves wal/state stale."""
+    with tempfile.TemporaryDirectory() as top, Member(program, top, "m0", ["m0"], (*FLAGS, *RARELY, "--level-delay=1h")) as member:
+        for step, member.program in enumerate((program, later, program)):
+            member.start()
+            with contextlib.closing(Client(member.endpoint)) as client:
+                for _ in range(14):         # more than a segment
+                    client.put(b"step %d" % step, b"x" * 90000)
+                state = read_state(client)
+            member.stop(signal.SIGKILL)
+        pack(os.path.join(folder, "rolledback.tar.xz"), top)
+        write_state(os.path.join(folder, "rolledback.json"), state)
+
+
+# ---- snapshots and archives ----
+
+@contextlib.contextmanager
+def recording(path: Path) -> Iterator[Path]:
+    """Yields a directory, whose files are then packed."""
+    with tempfile.TemporaryDirectory() as top:
+        yield Path(top)
+        path.parent.mkdir(exist_ok=True)
+        with tarfile.open(path, "w:xz") as tar:
+            for name in sorted(os.listdir(top)):
+                tar.add(os.path.join(top, name), name, filter=lambda info: None if info.name.endswith("/log") else info)
+
+
+def node_in(top: Path, name: str, program: str, *flags: str) -> Node:
+    """No test listens on the peer port, which stays in the data."""
+    (top / name).mkdir()
+    ports = free_ports(1)[0], PEER_PORT + len(list(top.glob("*/log"))) + 1
+    return Node(program, [*CHEAP, *flags], directory=str(top / name), ports=ports, start=False)
+
+
+def expect(node: Node, path: Path) -> None:
+    with as_user(node) as client:
+        write_state(str(path), read_state(client))
+
+
+def back_up(node: Node, archive: Path) -> None:
+    """Restarts the node twice, without waiting for it, to take a backup of its present state."""
+    before = backups(archive)[-1]
+    node.stop()
+    node.flags.append("--backup-interval=1s")
+    node.launch()
+    wait_until(lambda: backups(archive)[-1] > before, "another backup", every=0.1)
+    node.stop()
+    node.flags.pop()
+    node.launch()
+
+
+def fill_archive(node: Node, archive: Path) -> None:
+    """An empty backup, WAL, a second backup, and WAL that changes what that one holds."""
+    wait_until(lambda: backups(archive), "the first backup", every=0.1)
+    with contextlib.closing(Client(node.endpoint)) as client:
+        fill(client)
+        permit_twice(client, "in-backup")
+    save(node, archive, b"last in the backup")
+    back_up(node, archive)
+    node.wait_ready()
+    with as_user(node) as client:
+        m = client.message
+        client.call("KV/Compact", m("CompactionRequest", revision=client.hash().compact_revision + 60, physical=True))
+        client.call("Lease/LeaseGrant", m("LeaseGrantRequest", ID=2, TTL=5000000000))
+        for key, lease in (b"leased/06", 2), (b"leased/late", 1):
+            client.call("KV/Put", m("PutRequest", key=key, value=b"replayed", lease=lease))
+        client.call("Lease/LeaseRevoke", m("LeaseRevokeRequest", ID=0x7fffffffffffffff))
+        client.call("KV/DeleteRange", m("DeleteRangeRequest", key=b"k/05", range_end=b"k/07"))
+        client.call("Auth/UserRevokeRole", m("AuthUserRevokeRoleRequest", name="ann", role="reader"))
+        permit_twice(client, "in-wal")
+        client.log_in("ann", secret_of("ann"))
+        client.put(b"leased/by ann", b"replayed")
+    save(node, archive, b"last in the WAL")
+
+
+def directory(program: str, ctl: str, folder: Path) -> None:
+    """An --archive-dir with its killed member, and a snapshot of the same state."""
+    with recording(folder / "directory.tar.xz") as top, node_in(top, "node", program, *ARCHIVING, "--archive-dir=%s" % (top / "archive")) as node:
+        (top / "archive").mkdir()
+        node.start()
+        fill_archive(node, top / "archive")
+        expect(node, top / "expected.json")
+        with recording(folder / "snapshot.tar.xz") as other:
+            told(ctl, "--endpoints", node.endpoint, ROOT, "snapshot", "save", str(other / "snapshot.db"))
+            shutil.copy(top / "expected.json", other)
+
+
+def bucket_flags(top: Path) -> tuple[str, ...]:
+    (top / "archive").mkdir()
+    return *ARCHIVING, AUTO, "--restore-from-archive", "--archive-remote=%s" % (top / "archive")
+
+
+def bucket(program: str, folder: Path) -> None:
+    """An --archive-remote with its killed member.  Automatic restores began the second history, and the third one at a recovery target."""
+    with recording(folder / "bucket.tar.xz") as top, node_in(top, "node", program, *bucket_flags(top)) as node:
+        archive = top / "archive"
+
+        def restore(sequence: int, *flags: str) -> None:
+            node.stop(signal.SIGKILL)
+            shutil.rmtree(node.data)
+            node.flags += flags
+            node.start()
+            wait_until(lambda: any(path.parent.name.startswith("%08d-" % sequence) for path in backups(archive)), "a backup", every=0.1)
+
+        node.start()
+        fill_archive(node, archive)
+        expect(node, top / "first.json")
+        restore(2)
+        revision = save(node, archive, b"restored once")
+        save(node, archive, b"a mistake")
+        restore(3, "--restore-to-revision=%d" % revision)
+        save(node, archive, b"restored twice")
+        expect(node, top / "expected.json")
+
+
+def standby(program: str, ctl: str, folder: Path) -> None:
+    """A killed standby, its source and its bucket.  The last backup has one replicated key, and the WAL after it another."""
+    with recording(folder / "standby.tar.xz") as top, node_in(top, "source", program) as source:
+        archive = top / "archive"
+        source.start()
+        for words in ["user", "add", "root:" + secret_of("root")], ["user", "grant-role", "root", "root"], ["auth", "enable"]:
+            told(ctl, "--endpoints", source.endpoint, *words)
+        with node_in(top, "node", program, *bucket_flags(top)) as node:
+            def replicate(key: bytes) -> None:
+                wait_until(lambda: any(run(ctl, "--endpoints", node.endpoint, *login, "member", "list").returncode == 0 for login in ([], [ROOT])),
+                           "the standby responds", every=0.2)
+                with Running(ctl, [node.endpoint], "follow", "--from", source.endpoint, ROOT, "--snapshot-dir", tempfile.gettempdir()) as command:
+                    wait_until(lambda: any("following:" in line for line in command.complaints), "replication begins")
+                    save(source, archive, key)
+
+            node.start()
+            wait_until(lambda: backups(archive), "the first backup", every=0.1)
+            replicate(b"in the backup")
+            back_up(node, archive)
+            replicate(b"in the WAL")
+        expect(source, top / "expected.json")
+
+
+# ---- sets ----
+
+def recorders(arguments: argparse.Namespace, folder: Path) -> dict[str, Callable[[], object]]:
+    """{file: what records it}, for all that this server can write."""
+    program, ctl, partial = arguments.server, arguments.ctl, functools.partial
+    flags = told(program, "--help")
+
+    def cluster_and_names() -> None:
+        page = cluster(program, str(folder))
+        if arguments.release == LAST:
+            parameters = told("git", "-C", TOP, "show", "%s:%s" % (LAST, PARAMETERS))
+            (folder / "names.txt").write_text("\n".join(all_names(parameters, ctl, page)) + "\n")
+
+    found: dict[str, Callable[[], object]] = {}
+    if arguments.release in (None, LAST):
+        found |= {"log": partial(single, program, str(folder), "log", RARELY, signal.SIGKILL),
+                  "pages": partial(single, program, str(folder), "pages", RARELY, signal.SIGTERM),
+                  "raised": partial(raised, program, str(folder)), "cleared": partial(cleared, program, str(folder)), "cluster": cluster_and_names}
+    if arguments.later:
+        found["rolledback"] = partial(rolled_back, program, arguments.later, str(folder))
+    if "--archive-dir" in flags:
+        found["backups/directory"] = partial(directory, program, ctl, folder / "backups")
+    if "--archive-remote" in flags:
+        found |= {"backups/bucket": partial(bucket, program, folder / "backups"), "backups/standby": partial(standby, program, ctl, folder / "backups")}
+    return found
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
+    parser.add_argument("--server", type=os.path.abspath, default=TOP + "/build/gcc/rusd")
+    parser.add_argument("--ctl", type=os.path.abspath, default=TOP + "/build/gcc/rusdctl")
+    parser.add_argument("--release", metavar="COMMIT", type=lambda commit: commit[:7], help="the release that the programs were built from")
+    parser.add_argument("--later", metavar="RUSD", type=os.path.abspath, help="also record a rollback from this server")
     arguments = parser.parse_args()
-    version = subprocess.run([arguments.server, "--version"], capture_output=True, text=True, check=True).stdout
-    folder = os.path.join(HERE, re.findall(r"Git SHA: (\w{7})", version)[0])
-    os.makedirs(folder)
-    with take_addresses():
-        single(arguments.server, folder, "log", RARELY, signal.SIGKILL)
-        single(arguments.server, folder, "pages", RARELY, signal.SIGTERM)
-        raised(arguments.server, folder)
-        cleared(arguments.server, folder)
-        page = cluster(arguments.server, folder)
-    with open(os.path.join(folder, "names.txt"), "w") as names:
-        names.write("\n".join(all_names(arguments.ctl, page)) + "\n")
+    if not arguments.release:
+        check(LEVEL > LAST_LEVEL, "level %d is released, so its set must not change" % LEVEL)
+        check("rusd Version: 0.%d." % LEVEL in told(arguments.server, "--version"), "%s is not of level %d" % (arguments.server, LEVEL))
+    target = Path(HERE, arguments.release or CURRENT)
+    # The set changes only when all of it has been recorded.
+    with tempfile.TemporaryDirectory() as folder, take_addresses():
+        for name, record in recorders(arguments, Path(folder)).items():
+            if not arguments.release or not (target / (name + ".tar.xz")).exists():
+                print("recording %s/%s" % (target.name, name), flush=True)
+                record()
+        if os.listdir(folder):
+            os.chmod(folder, 0o755)
+            shutil.copytree(folder, target, dirs_exist_ok=True)
 
 
 if __name__ == "__main__":

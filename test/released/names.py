@@ -1,29 +1,27 @@
-"""What scripts, dashboards and alerts call rusd's things by, as facts, a line each: a later version has all those of an earlier one.
+"""What scripts, dashboards and alerts call rusd's things by, as facts, a line each: the next version keeps each one, or its changelog says why not.
 
 test/released/names.py
 """
 from __future__ import annotations
 
 import collections
-import os
 import re
 import subprocess
 from collections.abc import Iterator
 
-from stored import HERE
+PARAMETERS = "doc/reference/parameters.md"
 
 
-def flags() -> Iterator[str]:
+def flags(page: str) -> Iterator[str]:
     """From the table that make lint holds to what the server takes."""
-    with open(os.path.join(HERE, "..", "..", "doc", "reference", "parameters.md")) as page:
-        for name, kind, default, status, text in re.findall(r"^\| `([\w.-]+)` \| (\S+) \| (.*?) \| (.*?) \| (.*) \|$", page.read(), re.M):
-            yield "rusd --%s: takes %s" % (name, kind)
-            yield "rusd --%s: default %s" % (name, default.strip("`"))
-            if status == "honoured":
-                yield "rusd --%s: honoured" % name
-            for choices in re.findall(r"One of: (\S+)\.", text):
-                for choice in re.split(r"\\\||/", choices):       # warn/warning: either
-                    yield "rusd --%s: may be %s" % (name, choice or "empty")
+    for name, kind, default, status, text in re.findall(r"^\| `([\w.-]+)` \| (\S+) \| (.*?) \| (.*?) \| (.*) \|$", page, re.M):
+        yield "rusd --%s: takes %s" % (name, kind)
+        yield "rusd --%s: default %s" % (name, default.strip("`"))
+        if status == "honoured":
+            yield "rusd --%s: honoured" % name
+        for choices in re.findall(r"One of: (\S+)\.", text):
+            for choice in re.split(r"\\\||/", choices):       # warn/warning: either
+                yield "rusd --%s: may be %s" % (name, choice or "empty")
 
 
 def commands(ctl: str, path: tuple[str, ...] = ()) -> Iterator[str]:
@@ -54,5 +52,5 @@ def metrics(page: str) -> Iterator[str]:
             yield "metric %s: label %s" % (name, label)
 
 
-def all_names(ctl: str, page: str) -> list[str]:
-    return sorted({*flags(), *commands(ctl), *metrics(page)})
+def all_names(parameters: str, ctl: str, page: str) -> list[str]:
+    return sorted({*flags(parameters), *commands(ctl), *metrics(page)})

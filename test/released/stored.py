@@ -7,15 +7,17 @@ test/released/stored.py
 """
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
+import pathlib
 import socket
 import tarfile
 from typing import Any
 
 from cluster import TIMERS_MS
-from node import PATIENCE, Client, Node, free_ports, wait_until
+from node import PATIENCE, Client, Node, defined, free_ports, wait_until
 from tiers import lock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -23,6 +25,13 @@ PEER_PORT = 7912                # below those of free_ports
 # Each stored cluster waits for two elections after a cold start.
 SMALL = ["--log-level=warn", "--max-request-bytes=100000", "--election-timeout=%d" % TIMERS_MS]      # log segments of 1 MiB take no larger ones
 State = dict[str, Any]
+
+LEVEL = int(defined("RUSD_LEVEL", "base/format/entry.h"))
+CURRENT = "level-%d" % LEVEL    # the set of the unreleased version
+AUTO = "--initial-cluster-state=auto"
+# For the nodes whose backups are stored.
+CHEAP = ("--wal-segment-size=1MiB", "--max-request-bytes=100000", "--bcrypt-cost=4")
+ARCHIVING = ("--archive-timeout=1s", "--backup-interval=24h")
 
 
 def peer_url(name: str) -> str:
@@ -58,11 +67,25 @@ def pack(archive: str, top: str) -> None:
             tar.add(os.path.join(top, name, "data"), os.path.join(name, "data"))
 
 
-def unpack(archive: str, top: str) -> list[str]:
+def unpack(archive: str | pathlib.Path, top: str | pathlib.Path) -> list[str]:
     """The names of the members."""
     with tarfile.open(archive) as tar:
         tar.extractall(top)
     return sorted(os.listdir(top))
+
+
+def wait_archived(archive: pathlib.Path, key: bytes) -> None:
+    def has_key(part: pathlib.Path) -> bool:
+        try:
+            return key in part.read_bytes()
+        except FileNotFoundError:
+            return False
+    wait_until(lambda: any(map(has_key, archive.rglob("[0-9a-f]*.part"))), "%s is archived" % key.decode(), every=0.1)
+
+
+def backups(archive: pathlib.Path) -> list[pathlib.Path]:
+    """Oldest first.  The local backend of rclone 1.60 also shows unfinished uploads, which lack the digest at the end."""
+    return sorted(path for path in archive.rglob("[0-9a-f]*.db") if path.stat().st_size % 512 == 32)
 
 
 # ---- users ----
@@ -74,11 +97,44 @@ def secret_of(user: str) -> str:
     return "secret of " + user
 
 
+ROOT = "--user=root:" + secret_of("root")
+
+
+def as_user(node: Node, user: str = "root") -> contextlib.closing[Client]:
+    client = Client(node.endpoint)
+    client.log_in(user, secret_of(user))
+    return contextlib.closing(client)
+
+
+def permit_twice(client: Client, name: str) -> None:
+    """Grants a new user read and then write access to the prefix "p".  Below level 20 it keeps both (AUTH-25)."""
+    def change(method: str, **fields: Any) -> None:
+        client.call("Auth/" + method, client.message("Auth%sRequest" % method, **fields))
+    change("RoleAdd", name=name)
+    for kind, end in (2, b""), (0, b"q"), (1, b"q"):
+        change("RoleGrantPermission", name=name, perm={"permType": kind, "key": b"p", "range_end": end})
+    change("RoleRevokePermission", role=name, key=b"p")
+    change("UserAdd", name=name, password=secret_of(name))
+    change("UserGrantRole", user=name, role=name)
+
+
+def save(node: Node, archive: pathlib.Path, key: bytes) -> int:
+    """Writes a key, and waits until the archive has it."""
+    with as_user(node) as client:
+        revision = client.put(key, b"value").header.revision
+    wait_archived(archive, key)
+    return revision
+
+
 # ---- all that clients can see ----
 
 def pair(kv: Any) -> list[Any]:
     """A key and what is known of it; of the value a digest."""
     return [kv.key.decode("latin-1"), kv.create_revision, kv.mod_revision, kv.version, kv.lease, len(kv.value), hashlib.sha256(kv.value).hexdigest()[:16]]
+
+
+def all_keys(client: Client) -> list[list[Any]]:
+    return [pair(kv) for kv in client.range(b"\0", b"\0").kvs]
 
 
 def changes(client: Client, first: int, last: int) -> dict[str, list[list[Any]]]:
@@ -124,6 +180,16 @@ def administer(client: Client, method: str, request: bytes = b"") -> bytes:
     return answer[2 + answer[1]:]
 
 
+def optional(client: Client, method: str, request: bytes = b"") -> str | None:
+    """None if the release that is being recorded lacks the method."""
+    try:
+        return administer(client, method, request).hex()
+    except client.grpc.RpcError as error:
+        if error.code() != client.grpc.StatusCode.UNIMPLEMENTED:
+            raise
+        return None
+
+
 def read_state(client: Client, first: int = 0, last: int = 0) -> State:
     """Everything from revision first to last; 0: from the compacted one to the newest.  Asks one member, and waits for no other."""
     header = client.range(b"x", count_only=True).header
@@ -131,13 +197,13 @@ def read_state(client: Client, first: int = 0, last: int = 0) -> State:
     alarms = client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms
     hashed = client.hash(last)
     first, last = first or max(hashed.compact_revision, 1), last or header.revision
-    return {
+    state = {
         "cluster": "%x" % header.cluster_id,
         "members": {"%x" % m.ID: [m.name, list(m.peerURLs), m.isLearner] for m in members},
         "leases": leases(client),
         "auth": auth(client),
-        "budgets": administer(client, "BudgetList").hex(),
-        "declared": administer(client, "Declare", b"\x10\x01").hex(),
+        "budgets": optional(client, "BudgetList"),
+        "declared": optional(client, "Declare", b"\x10\x01"),
         "alarms": sorted(["%x" % a.memberID, a.alarm] for a in alarms),
         "compacted": hashed.compact_revision,
         "hash": hashed.hash,
@@ -145,6 +211,7 @@ def read_state(client: Client, first: int = 0, last: int = 0) -> State:
         "last": last,
         "changes": changes(client, first, last),
     }
+    return {name: value for name, value in state.items() if value is not None}
 
 
 def write_state(path: str, state: State) -> None:

@@ -1,0 +1,239 @@
+"""The snapshots and archives of all releases restore, by hand and automatically, and their members go on archiving.
+
+Buckets are read through rclone's local backend.  test/cluster/archive_versions.py puts them into MinIO.
+
+test/released/restores.py
+"""
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from archive_list import listing
+from auto import waits
+from content import run, told
+from node import Client, Node, error_of, missing, wait_until
+from stored import ARCHIVING, AUTO, CHEAP, HERE, NO_PASSWORD, ROOT, all_keys, as_user, backups, permit_twice, read_state, save, secret_of, unpack
+
+pytestmark = pytest.mark.slow
+
+RESTORE = [AUTO, "--restore-from-archive"]
+BUMP = 10**12
+READ, WRITE, READWRITE = range(3)
+UNMARKED = "f6b53d1"            # its backups do not say that they are a standby's
+
+
+def sets_with(kind):
+    return pytest.mark.parametrize("top", sorted(Path(HERE).glob("*/backups/%s.tar.xz" % kind)), ids=lambda path: path.parts[-3], indirect=True)
+
+
+@pytest.fixture
+def top(request, tmp_path):
+    """The unpacked files, in a directory with the name of their set."""
+    shutil.which("rclone") or missing("rclone")
+    unpack(request.param, tmp_path / request.param.parts[-3])
+    return tmp_path / request.param.parts[-3]
+
+
+def expected(top, name="expected"):
+    return json.loads((top / (name + ".json")).read_text())
+
+
+def state_of(node, first=0, last=0):
+    with as_user(node) as client:
+        return json.loads(json.dumps(read_state(client, first, last)))
+
+
+def keys_in(state, revision=None):
+    """All keys at a revision, from the changes that lead to it."""
+    found = {}
+    for number in range(state["first"], (revision or state["last"]) + 1):
+        found.update((change[0], change) for change in state["changes"][str(number)])
+    return [found[key] for key in sorted(found) if len(found[key]) > 1]
+
+
+def rights(auth):
+    """A snapshot has one permission for each range, which grants what all of them did."""
+    def merged(permissions):
+        kinds = {}
+        for kind, *span in permissions:
+            kinds[tuple(span)] = kind if kinds.get(tuple(span), kind) == kind else READWRITE
+        return kinds
+    return auth | {"roles": {role: merged(permissions) for role, permissions in auth["roles"].items()}}
+
+
+def check_users(node, auth):
+    """Passwords still work, and so do both of two permissions for one range."""
+    assert "user name is empty" in error_of(Client(node.endpoint).range, b"p")[1]
+    for user in sorted(auth["users"].keys() - {"root", NO_PASSWORD}):
+        with as_user(node, user) as client:
+            if user.startswith("in-"):
+                may_read = rights(auth)["roles"][user]["p", "q"] != WRITE
+                assert error_of(client.put, b"p", b"") is None and (error_of(client.range, b"p") is None) == may_read, user
+
+
+def check_restored(node, want, is_bumped=False):
+    """The node has all that was stored, and takes a write.  An automatic restore bumps the revision, which compacts the history."""
+    found = state_of(node)
+    assert found["cluster"] != want["cluster"] and keys_in(found) == keys_in(want) and rights(found["auth"]) == rights(want["auth"])
+    same = {"leases", "budgets", "alarms"} | (set() if is_bumped else {"compacted", "hash", "first", "last", "changes"})
+    for name in sorted(same & want.keys()):
+        assert found[name] == want[name], name
+    assert not is_bumped or found["first"] >= want["last"] + BUMP
+    check_users(node, want["auth"])
+    with as_user(node) as client:
+        assert client.put(b"k/000", b"restored").header.revision > found["last"] and client.range(b"k/000").kvs[0].value == b"restored"
+
+
+def restored(program, ctl, *source):
+    node = Node(program, CHEAP, start=False)
+    told(ctl, "snapshot", "restore", *source, "--data-dir", node.data, "--initial-cluster-token=restored")
+    node.start()
+    return node
+
+
+def check_target(program, ctl, source, want):
+    """This revision lies between the two backups."""
+    with restored(program, ctl, source, "--to-revision=%d" % (want["first"] + 20)) as node:
+        assert all_keys(Client(node.endpoint)) == keys_in(want, want["first"] + 20)
+
+
+def go_on(node, ctl, top):
+    """The stored member is upgraded, and archives entries of the current level.  Returns its state."""
+    want = expected(top)
+    found = state_of(node, want["first"], want["last"])
+    # An automatic member publishes its present peer URL.
+    for name in sorted(want.keys() - {"members", "declared"}):
+        assert found[name] == want[name], name
+    check_users(node, want["auth"])
+    save(node, top / "archive", b"before the level rises")
+    wait_until(lambda: run(ctl, "--endpoints", node.endpoint, ROOT, "finish-upgrade").returncode == 0, "the level rises", every=0.1)
+    with as_user(node) as client:
+        permit_twice(client, "in-new-wal")
+    save(node, top / "archive", b"after the level has risen")
+    state = state_of(node)
+    assert state["auth"]["roles"]["in-new-wal"] == [[WRITE, "p", "q"]]
+    return state
+
+
+def lose_volume(node):
+    """The server stops first, because rclone's local backend would keep an unfinished upload."""
+    node.stop()
+    shutil.rmtree(node.data)
+
+
+# ---- snapshots ----
+
+@sets_with("snapshot")
+def test_snapshot(program, ctl, top):
+    with restored(program, ctl, str(top / "snapshot.db")) as node:
+        check_restored(node, expected(top))
+
+
+# ---- directories ----
+
+@sets_with("directory")
+def test_directory(program, ctl, top):
+    with restored(program, ctl, "--archive=%s/archive" % top) as node:
+        check_restored(node, expected(top))
+    check_target(program, ctl, "--archive-remote=%s/archive" % top, expected(top))
+
+
+@sets_with("directory")
+def test_directory_as_source(program, top):
+    with Node(program, [*CHEAP, *RESTORE, "--restore-source=%s/archive" % top]) as node:
+        check_restored(node, expected(top), is_bumped=True)
+
+
+@sets_with("directory")
+def test_directory_goes_on(program, ctl, top):
+    """One replay covers the WAL of both versions.  It runs at the newest level, so only the entries can tell it their rules."""
+    archive = top / "archive"
+    with Node(program, [*CHEAP, *ARCHIVING, "--archive-dir=%s" % archive], directory=str(top / "node")) as node:
+        want = go_on(node, ctl, top)
+    for path in backups(archive)[1:]:
+        path.unlink()
+    with restored(program, ctl, "--archive=%s" % archive) as node:
+        assert state_of(node, want["last"])["auth"] == want["auth"]
+        check_restored(node, want)
+
+
+# ---- buckets ----
+
+def archiving(program, top, **arguments):
+    return Node(program, [*CHEAP, *ARCHIVING, *RESTORE, "--archive-remote=%s/archive" % top], **arguments)
+
+
+@sets_with("bucket")
+def test_bucket(program, ctl, top):
+    source = "--archive-remote=%s/archive" % top
+    histories = listing(program, source)["histories"]
+    assert [(each["state"], each.get("replacedBy")) for each in histories] == [("replaced", histories[-1]["directory"])] * 2 + [("current", None)]
+    assert [each["ranges"][-1]["lastRevision"] for each in histories[::2]] == [expected(top, "first")["last"], expected(top)["last"]]
+    with restored(program, ctl, source) as node:
+        check_restored(node, expected(top))
+    check_target(program, ctl, source, expected(top, "first"))
+
+
+@sets_with("bucket")
+def test_bucket_restores_automatically(program, top):
+    with archiving(program, top) as node:
+        check_restored(node, expected(top), is_bumped=True)
+        save(node, top / "archive", b"in a fourth history")
+        assert [each["state"] for each in listing(program, "--archive-remote=%s/archive" % top)["histories"]] == ["replaced"] * 3 + ["current"]
+
+
+@sets_with("bucket")
+def test_bucket_goes_on(program, ctl, top):
+    """The upgraded member stays in its history.  A recovery target then leads back into the first one."""
+    with archiving(program, top, directory=str(top / "node")) as node:
+        want = go_on(node, ctl, top)
+        assert len(list(top.glob("archive/*/"))) == 3
+        lose_volume(node)
+        node.start()
+        check_restored(node, want, is_bumped=True)
+        save(node, top / "archive", b"in a fourth history")
+        lose_volume(node)
+        node.flags.append("--restore-to-revision=%d" % expected(top, "first")["last"])
+        node.start()
+        check_restored(node, expected(top, "first"), is_bumped=True)
+
+
+# ---- standbys ----
+
+def check_standby(program, ctl, top, node):
+    """It is as protected as its source, catches up with it, and takes its place."""
+    wait_until(lambda: run(ctl, "--endpoints", node.endpoint, ROOT, "member", "list").returncode == 0, "the standby responds", every=0.2)
+    client = Client(node.endpoint)
+    assert "user name is empty" in error_of(client.hash)[1] and error_of(client.log_in, "root", secret_of("root"))[0] == "UNAVAILABLE"
+    with Node(program, CHEAP, directory=str(top / "source")) as source:
+        with as_user(source) as client:
+            client.put(b"after the upgrade", b"value")
+        want = state_of(source)
+        assert keys_in(want, expected(top)["last"]) == keys_in(expected(top))
+        told(ctl, "--endpoints", node.endpoint, ROOT, "follow", "--from", source.endpoint, "--snapshot-dir", str(top), "--switch")
+    with as_user(node) as client:
+        assert all_keys(client) == keys_in(want)
+        client.put(b"after the switch", b"value")
+
+
+@sets_with("standby")
+def test_standby_goes_on(program, ctl, top):
+    with archiving(program, top, directory=str(top / "node"), start=False) as node:
+        node.launch()
+        check_standby(program, ctl, top, node)
+
+
+@sets_with("standby")
+def test_standby_restores_as_a_standby(program, ctl, top):
+    with archiving(program, top, start=False) as node:
+        node.name = "default"
+        node.launch()
+        if top.name == UNMARKED:
+            waits(node, "it is a standby's")
+            return
+        waits(node, "was restored from an archive")
+        check_standby(program, ctl, top, node)

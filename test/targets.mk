@@ -33,7 +33,6 @@ suite = $(eval $(call suite_rule,$(strip $(1)),$(2),$(3)))
 MANUAL := --tiers=manual
 ALL_OFFLINE := --tiers=quick,smoke,slow,long
 REST := --tiers=smoke,slow
-BASELINE_SERVER = build/released/rusd-$(shell printf %.7s '$(or $(BASELINE),$(LAST_RELEASE))')
 
 # ---- tiers ----
 $(call suite, check,        quick-programs,  --tiers=quick)
@@ -51,7 +50,7 @@ $(call suite, check-conformance,          all,              test/conformance/rep
 $(call suite, check-conformance-follower, all,              test/conformance/follower.py)
 $(call suite, check-monitoring,           all,              test/monitoring)
 $(call suite, check-released,             all,              test/released)
-$(call suite, check-compat,               all $$(BASELINE_SERVER),  test/released/behaviour.py --tiers=long)
+$(call suite, check-compat,               all $(LAST_PROGRAMS),  test/released/behaviour.py --tiers=long)
 $(call suite, check-operator,             all,              test/operator)
 $(call suite, check-chart,                all,              test/kubernetes/chart.py)
 $(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/release_steps.py)

@@ -1,4 +1,4 @@
-"""Runs the black-box tests of an earlier release, taken from git, against the current programs and chart.
+"""Runs the black-box tests of the previous release, taken from git, against the current programs and chart.
 
 test/released/baseline.py
 """
@@ -20,13 +20,12 @@ from node import TOP, check, missing
 SCRIPTS = "test/regress/regress.py"
 CHART = "test/kubernetes/chart.py"
 SUITES = re.compile(r"test/(regress/(?!record_)\w+|kubernetes/chart|cluster/(discovery|logs|membersfile|peer_secret|rootpassword|tls_files|unix))\.py")
-# Of these suites, only the tests of rusdctl's commands run.  Releases without pytest cannot select them.
+# Of these suites, only the tests of rusdctl's commands run.
 COMMAND_TESTS = {"test/cluster/archive_reading.py": "all_commands or rehearsal or meanings_of_key",
                  "test/cluster/keyrecovery.py": "actions_and_undo or test_snapshot or archive_by_time or wrong_options",
                  "test/cluster/recovery.py": "rehearsal_and_commands"}
-# These check the release's sources, not behaviour.  Each has a pytest ID and a TAP name.
-SOURCE_CHECKS = {CHART + "::test_versions": "chart: versions", CHART + "::test_zone_names_are_those_of_the_server": "chart: zone names",
-                 "test/regress/manual.py::test_man_page_is_complete": "the man page"}
+# These check the release's sources, not behaviour.
+SOURCE_CHECKS = (CHART + "::test_versions", CHART + "::test_zone_names_are_those_of_the_server", "test/regress/manual.py::test_man_page_is_complete")
 # The calling test already holds a slot, and waiting for a second one could deadlock.
 PYTEST = "import contextlib, pytest, sys; sys.path.insert(0, 'test/lib'); import tiers; tiers.slots = contextlib.nullcontext; sys.exit(pytest.main())"
 
@@ -41,7 +40,7 @@ def suites(commit):
         files = git("ls-tree", "-r", "--name-only", commit, "test").decode().splitlines()
     except (OSError, subprocess.CalledProcessError):
         return []
-    return [path for path in files if SUITES.fullmatch(path) or path in COMMAND_TESTS and "test/conftest.py" in files]
+    return [path for path in files if SUITES.fullmatch(path) or path in COMMAND_TESTS]
 
 
 def helm():
@@ -54,12 +53,12 @@ def extract(commit, *paths):
     return tree
 
 
-def prepare(commit, edits):
-    """Returns a directory with the release's tests and manual, and the current contrib/."""
+def prepare(commit, entries):
+    """Returns a directory with the release's tests and manual, changed by these entries of differences.yaml, and the current contrib/."""
     tree = extract(commit, ":!contrib", ":!src/backend", ":!src/bin", ":!test/fuzz", ":!test/released/*/*")
     shutil.copytree(TOP + "/contrib", tree / "contrib", symlinks=True)
-    for edit in edits:
-        path, old = tree / edit.get("file", edit["suite"]), edit["old"].encode()
+    for edit in (entry for entry in entries if "old" in entry):
+        path, old = tree / edit.get("file", edit["test"].partition("::")[0]), edit["old"].encode()
         check(old in path.read_bytes(), "the release does not contain the text of %s" % edit)
         path.write_bytes(path.read_bytes().replace(old, edit["new"].encode()))
     return tree
@@ -72,27 +71,18 @@ def execute(tree, argv, **variables):
                           text=True, errors="replace")
 
 
-def run_pytest(tree, suite, build, test):
+def run_pytest(tree, test, build, obsolete):
+    suite = test.partition("::")[0]
     variables = {"RECORD": "1"} if suite == SCRIPTS else {"HELM": helm()} if suite == CHART else {}
     done = execute(tree, ["-c", PYTEST, "-q", "-n0", "-W", "ignore::pytest.PytestAssertRewriteWarning", "--build=" + build,
                           "-k", COMMAND_TESTS.get(suite, ""),
-                          *("--deselect=" + name for name in SOURCE_CHECKS), suite + "::" + test if test else suite], **variables)
+                          *("--deselect=" + name for name in (*SOURCE_CHECKS, *obsolete)), test], **variables)
     check(done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED), "could not run %s:\n%s" % (suite, done.stdout))
     # Without the last line, because CI adds up all such totals.
     output, _, totals = done.stdout.rstrip().rpartition("\n")
     if totals == "0 passed, 0 failed":
         pytest.skip(output)
     return done.returncode == 0, output
-
-
-def run_tap(tree, suite, build):
-    """Up to 0.15.0, each test file is a program."""
-    source = (tree / suite).read_text()
-    options = ["--%s=%s/%s" % (name, build, program) for name, program in (("server", "rusd"), ("ctl", "rusdctl"), ("witness", "rusd_witness"))
-               if 'add_argument("--%s"' % name in source]
-    done = execute(tree, [suite, *options, *(["--record"] if suite == SCRIPTS else ["--helm", helm()] if suite == CHART else [])])
-    check(re.search(r"^1\.\.[1-9]", done.stdout, re.M), "could not run %s:\n%s" % (suite, done.stdout))
-    return all(name.startswith(tuple(SOURCE_CHECKS.values())) for name in re.findall(r"^not ok \d+ - (.*)", done.stdout, re.M)), done.stdout
 
 
 def without_wording(transcript):
@@ -113,14 +103,14 @@ def transcripts(tree):
     return {path.name: without_wording(path.read_bytes().decode()) for path in sorted(tree.glob("test/regress/expected/*.out"))}
 
 
-def failures(commit, suite, build, edits=(), test=None):
-    """Returns the report of the failed tests, or "" if all pass.  Scripts are recorded again, so that wording can be ignored."""
-    tree = prepare(commit, edits)
+def failures(commit, test, build, entries=()):
+    """Runs a file or one of its tests.  Returns the report of the failures, or "".  Scripts are recorded again, so that wording can be ignored."""
+    tree = prepare(commit, entries)
     expected = transcripts(tree)
-    passed, output = run_pytest(tree, suite, build, test) if (tree / "pytest.ini").exists() else run_tap(tree, suite, build)
+    passed, output = run_pytest(tree, test, build, [entry["test"] for entry in entries if "old" not in entry])
     recorded = transcripts(tree)
     shutil.rmtree(tree)
     if not passed:
-        return "%s failed:\n%s" % (suite, output)
+        return "%s failed:\n%s" % (test, output)
     print(output)
     return "\n".join(line for name in expected for line in difflib.unified_diff(expected[name], recorded[name], name, "now", lineterm=""))

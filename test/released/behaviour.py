@@ -1,54 +1,51 @@
-"""What worked with the last release, or with the commit in BASELINE, still works (make check-compat).
+"""What worked with the previous release still works, unless the changelog names the difference (make check-compat).
 
 test/released/behaviour.py
 """
 from __future__ import annotations
 
 import fnmatch
-import os
 import shlex
 from pathlib import Path
 
 import pytest
-import yaml
 
-import archive_reading
 import baseline
 import derived
-from archive_reading import top  # noqa: F401
+from changelog import DIFFERENCES, current_items, quotes
 from node import TOP, Failure, check, missing
 from shells import SHELLS, in_shell
 from upgrade import LAST, released
 
 pytestmark = [pytest.mark.long, pytest.mark.plain, pytest.mark.timeout(1800)]
 
-COMMIT = (os.environ.get("BASELINE") or LAST)[:7]
-SUITES = baseline.suites(COMMIT)
+SUITES = baseline.suites(LAST)
 CLIENT_SUITES = [suite for suite in SUITES if suite in baseline.COMMAND_TESTS or
                  Path(suite).stem in ("activity", "habits", "lock", "regress", "report", "shell", "snapshots", "usage", "users", "watch")]
-PERMITTED = yaml.safe_load(Path(TOP, "test/released/differences.yaml").read_text()).get(COMMIT, [])
+# An entry permits nothing unless it quotes the changelog.
+PERMITTED = [entry for entry in DIFFERENCES if quotes(current_items(), entry)]
+FOR_TESTS = [entry for entry in PERMITTED if "test" in entry]
 
 
 @pytest.fixture(autouse=True)
 def history():
     if not SUITES:
-        check(COMMIT == LAST, "BASELINE: %s is not in the git history" % COMMIT)
         missing("the git history")
 
 
-def check_suite(commit, suite, build, edits, test=None):
-    """The suite passes with all edits, and fails without any one of them."""
-    report = baseline.failures(commit, suite, build, edits, test)
-    check(not report, "behaviour differs from %s (see test/released/differences.yaml):\n%s" % (commit, report))
-    for edit in edits:
-        others = [other for other in edits if other is not edit]
-        check(baseline.failures(commit, suite, build, others, edit.get("test", test)), "stale entry: %s" % edit)
+def check_test(test, build, entries):
+    report = baseline.failures(LAST, test, build, entries)
+    check(not report, "behaviour differs from %s (see test/released/differences.yaml):\n%s" % (LAST, report))
+
+
+def check_needed(entry, build, entries):
+    check(baseline.failures(LAST, entry["test"], build, [other for other in entries if other is not entry]), "stale entry: %s" % entry)
 
 
 def check_values(old, new, entries):
     """Each changed value has an entry, and each entry a changed value."""
     def permits(entry, name):
-        return fnmatch.fnmatchcase(name, entry["value"]) and ("corrected" in entry or "released" in entry or name in new and new[name] > old[name])
+        return fnmatch.fnmatchcase(name, entry["value"])
 
     changed = [name for name in old if name not in new or new[name] != old[name]]
     problems = ["%s was %r and is %r" % (name, old[name], new.get(name)) for name in changed if not any(permits(entry, name) for entry in entries)]
@@ -56,50 +53,47 @@ def check_values(old, new, entries):
     check(not problems, "see test/released/differences.yaml:\n" + "\n".join(problems))
 
 
-def permitted(key, prefix):
-    return [entry for entry in PERMITTED if entry.get(key, "").startswith(prefix)]
+def for_values(prefix):
+    return [entry for entry in PERMITTED if entry.get("value", "").startswith(prefix)]
 
 
 def test_entries():
     """An entry that no test selects could never become stale."""
-    for entry in PERMITTED:
-        if "suite" in entry:
-            assert entry["suite"] in SUITES
-            reason = entry.keys() - {"suite", "test", "file", "old", "new"}
-            assert reason in ({"corrected"}, {"lifted"}, {"reworded"}, {"released"})
-        else:
-            assert entry["value"].startswith(("server/", "chart/"))
-            reason = entry.keys() - {"value"}
-            assert reason in ({"corrected"}, {"lifted"}, {"released"})
-        assert reason != {"released"} or COMMIT != LAST
-        assert entry[reason.pop()]
+    assert PERMITTED == DIFFERENCES, "an entry does not quote doc/changelog.md"
+    for entry in DIFFERENCES:
+        assert entry.keys() - {"changelog"} in ({"value"}, {"test"}, {"test", "old", "new"}, {"test", "file", "old", "new"}), entry
+        assert entry["test"].partition("::")[0] in SUITES if "test" in entry else entry["value"].startswith(("server/", "chart/")), entry
+        if entry.keys() == {"changelog", "test"}:
+            # pytest leaves out all tests whose names begin like this one.
+            suite, _, name = entry["test"].partition("[")[0].partition("::")
+            assert name and baseline.git("show", "%s:%s" % (LAST, suite)).decode().count("\ndef " + name) == 1, "not exactly one test: %s" % entry
 
 
 @pytest.mark.parametrize("suite", SUITES, ids=[Path(suite).stem for suite in SUITES])
 def test_suite(suite, build):
-    check_suite(COMMIT, suite, build, permitted("suite", suite))
+    check_test(suite, build, FOR_TESTS)
+
+
+@pytest.mark.parametrize("entry", FOR_TESTS, ids=[entry["test"].rpartition("/")[2] for entry in FOR_TESTS])
+def test_entry_is_needed(entry, build):
+    check_needed(entry, build, FOR_TESTS)
 
 
 @pytest.mark.parametrize("shell", SHELLS)
 @pytest.mark.parametrize("suite", CLIENT_SUITES, ids=[Path(suite).stem for suite in CLIENT_SUITES])
 def test_suite_in_shell(suite, shell, build):
     with in_shell(shell, build) as wrapped:
-        report = baseline.failures(COMMIT, suite, wrapped, permitted("suite", suite))
-    check(not report, "behaviour differs from %s in the shell with %s (see test/released/shells.py):\n%s" % (COMMIT, shell, report))
-
-
-def test_rehearsal_with_a_long_timeout(program, top):  # noqa: F811
-    """0.17.0 passed this rehearsal, but no release has a test of it."""
-    archive_reading.test_rehearsal_before_a_write_is_due(program, top)
+        report = baseline.failures(LAST, suite, wrapped, FOR_TESTS)
+    check(not report, "behaviour differs from %s in the shell with %s (see test/released/shells.py):\n%s" % (LAST, shell, report))
 
 
 def test_server_limits(program):
-    check_values(derived.of_server(released(COMMIT)), derived.of_server(program), permitted("value", "server/"))
+    check_values(derived.of_server(released(LAST)), derived.of_server(program), for_values("server/"))
 
 
 def test_chart_values():
-    old = baseline.extract(COMMIT, "contrib") / "contrib/helm"
-    check_values(derived.of_chart(old), derived.of_chart(TOP + "/contrib/helm"), permitted("value", "chart/"))
+    old = baseline.extract(LAST, "contrib") / "contrib/helm"
+    check_values(derived.of_chart(old), derived.of_chart(TOP + "/contrib/helm"), for_values("chart/"))
 
 
 # ---- deliberate breaks ----
@@ -116,30 +110,26 @@ def broken(build, tmp_path):
     return replace
 
 
-RENAMED_FIELD = {"suite": baseline.SCRIPTS, "file": "test/regress/expected/json.out", "old": '"mod_revision"', "new": '"modRevision"'}
-
-
 def test_break_output_format(broken):
-    build = broken("rusdctl", '''"$real" "$@" | sed 's/"mod_revision"/"modRevision"/g' ''')
+    build, test = broken("rusdctl", '''"$real" "$@" | sed 's/"mod_revision"/"modRevision"/g' '''), baseline.SCRIPTS + "::test_script[json]"
     with pytest.raises(Failure, match=r'(?m)^\+.*"modRevision"'):
-        check_suite(LAST, baseline.SCRIPTS, build, [], "test_script[json]")
-    check_suite(LAST, baseline.SCRIPTS, build, [RENAMED_FIELD], "test_script[json]")
+        check_test(test, build, FOR_TESTS)
+    check_test(test, build, [*FOR_TESTS, {"test": test, "file": "test/regress/expected/json.out", "old": '"mod_revision"', "new": '"modRevision"'}])
 
 
 def test_break_default(program, broken):
     build = broken("rusd", 'RUSD_MAX_CONNECTIONS=500 exec "$real" "$@"')
     old, new = (derived.of_setup(server, 256, "plain") for server in (program, build + "/rusd"))
-    lifted = [{"value": "server/*/max-connections", "lifted": "more connections"}]
-    for entries in [], lifted:
+    for entries in [], [{"value": "server/*/quota-bytes"}]:
         with pytest.raises(Failure, match=r"256MiB/plain/max-connections was \d+ and is 500"):
             check_values(old, new, entries)
-    check_values(new, old, lifted)
+    check_values(old, new, [{"value": "server/*/max-connections"}])
 
 
 def test_break_refusal(broken):
     build = broken("rusd", '[[ $* != *--auto-tls* ]] || { echo "refusing to start" >&2; exit 1; }; exec "$real" "$@"')
     with pytest.raises(Failure, match="ended with status 1: refusing to start"):
-        check_suite(LAST, "test/regress/flags.py", build, [], "test_made_certificate")
+        check_test("test/regress/flags.py::test_made_certificate", build, FOR_TESTS)
 
 
 @pytest.mark.parametrize("shell, script, symptom", [
@@ -148,15 +138,15 @@ def test_break_refusal(broken):
     ids=["hidden-option", "exported-endpoints"])
 def test_break_in_shell(broken, shell, script, symptom):
     with in_shell(shell, broken("rusdctl", script + '; exec "$real" "$@"')) as wrapped:
-        assert symptom in baseline.failures(LAST, "test/cluster/recovery.py", wrapped)
+        assert symptom in baseline.failures(LAST, "test/cluster/recovery.py", wrapped, FOR_TESTS)
 
 
 def test_stale_entries(build):
-    edit = {"suite": "test/regress/usage.py", "old": '"permission denied" in', "new": '"denied" in'}
+    edit = {"test": "test/regress/usage.py::test_rights", "old": '"permission denied" in', "new": '"denied" in'}
     with pytest.raises(Failure, match="stale entry"):
-        check_suite(LAST, edit["suite"], build, [edit], "test_rights")
+        check_needed(edit, build, [*FOR_TESTS, edit])
     with pytest.raises(Failure, match="stale entry"):
-        check_values({"limit": 1}, {"limit": 1}, [{"value": "limit", "corrected": "it was wrong"}])
+        check_values({"limit": 1}, {"limit": 1}, [{"value": "limit"}])
 
 
 @pytest.mark.parametrize("old, new, is_free", [

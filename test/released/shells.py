@@ -34,8 +34,7 @@ add_scheme() {
     while [[ $list =~ ^(|.*[,=\ \"])((127\.[0-9.]+|localhost):[0-9]+.*)$ ]]; do list=${BASH_REMATCH[1]}http://${BASH_REMATCH[2]}; done
 }
 
-own_tls=(cacert cert insecure-transport insecure-skip-tls-verify)
-[[ $* = *"snapshot changes"* ]] || own_tls+=(key)
+own_tls=(cacert cert key insecure-transport insecure-skip-tls-verify)
 if [[ $1 != __complete && ! " $* " =~ $needs_bare_endpoints ]] && ! sets "${own_tls[@]}"; then
     for i in "${!words[@]}"; do
         [[ ${words[i]} = --endpoints=* ]] && add_scheme "words[$i]"

@@ -57,7 +57,8 @@ read_fields(const NetLinkField *fields, uint32_t count)
 	recovered.cluster_id = 0xc;
 	recovered.member_id = 1;
 	if (peer_hello_refusal(&hello) == NULL)
-		Check(hello.cluster_id == 0xc && hello.to == 1 && hello.from != 1 && hello.level >= 2);
+		Check(hello.cluster_id == 0xc && hello.to == 1 && hello.from != 1 &&
+			  hello.level >= LEVEL_OLDEST);
 	check_round_trip(&hello);
 }
 
@@ -70,7 +71,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	Check(text != NULL);
 	my_shm = &shm;
-	atomic_store(&root.level, 2);
+	atomic_store(&root.level, LEVEL_OLDEST);
 	for (char *rest = text; rest != NULL && count < FIELDS_MAX; count++)
 	{
 		char *value = strsep(&rest, "\n");

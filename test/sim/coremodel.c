@@ -324,7 +324,6 @@ model_start(Model *model, Member *member)
 		MODEL_FAIL(model, "member %" PRIu64 " does not start", member->id);
 	if (model->has_floors)
 	{
-		raft_step(&member->raft, &(RaftEvent){.kind = RAFT_REPAIR_LOGS}, &model->update);
 		raft_step(&member->raft, &(RaftEvent){.kind = RAFT_COMPACTED, .index = member->base_index},
 				  &model->update);
 	}

@@ -391,10 +391,7 @@ start_node(Member *member, char *message, size_t message_size)
 	return status;
 }
 
-/*
- * In every second run members have quotas of their own, so small that they are full again and again.  No
- * member speaks of that before the cluster has the level for it (ENTRY_FULL).
- */
+/* In every second run members have quotas of their own, so small that they are full again and again. */
 static uint64_t
 quota_of(const Member *member)
 {

@@ -1019,7 +1019,6 @@ run_seed(Shm *shm, uint64_t seed)
 	failure = NULL;
 	failure_text[0] = '\0';
 	shm->layout.wal_segment_bytes = (uint64_t) 16384 << sim_below(&world.random, 3);
-	shm->layout.wal_long_batches = seed % 2 == 0;
 	world.disk = sim_disk_create(sim_random(&world.random));
 	world.keep_all = sim_percent(&world.random, 30);
 	if (sim_percent(&world.random, 20))

@@ -129,8 +129,6 @@ released_warnings_are_recognized(void **state)
 		WitnessWarning kind;
 	} warnings[] = {
 		{"this member serves alone: new writes are on its disk only", WARNING_SERVES_ALONE},
-		{"waiting for a member, which may have answered writes that this one lacks",
-		 WARNING_AWAITS_MEMBER},
 		{"waiting for a member that may have acknowledged writes which this member lacks",
 		 WARNING_AWAITS_MEMBER},
 		{"the witness does not answer", WARNING_WITNESS_AWAY},

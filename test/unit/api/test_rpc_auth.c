@@ -424,8 +424,6 @@ test_login_with_tags(void **state)
 	Client *client;
 
 	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_RESTRICTIONS},
-						 sizeof(EntryLevel));
 	begin_with_ann();
 	client = login_and(WHILE_ASSIGNED, AUTH_USER_PASSWORD, "root", "");
 	assert_int_equal(serve(), 1);

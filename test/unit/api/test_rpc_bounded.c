@@ -394,10 +394,7 @@ setup_large(void **state)
 {
 	const Bytes none = {0};
 
-	fixture_links_after = 0;
 	(void) setup(state);
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_EXACT_BUDGETS},
-						 sizeof(EntryLevel));
 	for (uint32_t i = 0; i < MANY; i++)
 	{
 		EntryLeaseGrant grant = {.id = i + 1, .ttl = 100, .granted = 100};

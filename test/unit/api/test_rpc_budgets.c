@@ -122,11 +122,9 @@ prefix_in_a_prefix(void **state)
 static void
 many_at_once(void **state)
 {
-	EntryLevel level = {.level = LEVEL_EXACT_BUDGETS};
 	Client *clients[4];
 
 	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
 	set_bytes("a/", 1000);
 	set_bytes("a/bcd/", 10000);
 	for (size_t i = 0; i < lengthof(clients); i++)
@@ -144,25 +142,14 @@ many_at_once(void **state)
 	}
 }
 
-/* Old entries were applied unchecked, and an archive replay at a later level must do the same. */
+/* Stored entries without ENTRY_CHECKS_BUDGETS were applied unchecked, and a replay does the same. */
 static void
 old_entries_are_applied_unchecked(void **state)
 {
-	EntryLevel level = {.level = LEVEL_EXACT_BUDGETS};
-	Client *clients[2];
-
 	(void) state;
-	assert_true(store_level(fixture->store) < LEVEL_EXACT_BUDGETS);
-	set_bytes("a/", 1000);
-	clients[0] = begin_put("a/1", 800);
-	clients[1] = begin_put("a/2", 800);
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	for (size_t i = 0; i < lengthof(clients); i++)
-	{
-		serve_until(clients[i]);
-		assert_int_equal(clients[i]->code, 0);
-		call_end(clients[i]);
-	}
+	set_bytes("key/", 1000);
+	for (uint32_t i = 0; i < 2; i++)
+		assert_int_equal(numbered_put(fixture, i, 800).status, RUSD_OK);
 }
 
 /* This member may not know yet what another one has deleted.  So it refuses nothing before it has asked. */

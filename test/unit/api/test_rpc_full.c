@@ -21,6 +21,7 @@ test_quota(void **state)
 	Client *client;
 
 	(void) state;
+	config.quota_mode = "etcd";
 	config.quota_backend_bytes = 1;
 	client = begin_put("", 1);
 	/*
@@ -71,6 +72,7 @@ test_full_disk(void **state)
 	Client *client;
 
 	(void) state;
+	config.quota_mode = "etcd";
 	/* Without a full disk this status raises no alarm. */
 	client = begin_put("a", 1);
 	refuse_one(RUSD_NOSPACE);
@@ -120,17 +122,15 @@ expect_error(const char *text)
 	call_end(client);
 }
 
-/* From level 7 on the log says who is full, and backends raise no alarm. */
+/* With --quota-mode=serve the Raft log says who is full, and backends raise no alarm. */
 static void
 test_full_member(void **state)
 {
-	EntryLevel level = {.level = entry_level(ENTRY_FULL)};
 	EntryFull full = {.member_id = MEMBER_ID, .state = FULL_SERVES};
 	Client *client;
 
 	(void) state;
 	config.quota_backend_bytes = 1;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
 	client = begin_put("old", 1);
 	assert_int_equal(flags_of_next(), 0);
 	assert_true(client->answered);

@@ -19,7 +19,9 @@ http_with(const char *method, const char *target, const char *body)
 
 	http_status = 0;
 	tell_http(NET_HTTP, &request);
-	turn();
+	/* A hash takes several steps. */
+	for (int i = 0; i < 4 && http_status == 0; i++)
+		turn();
 	tell_http(NET_HTTP_CLOSED, &request);
 	arena_destroy(&request.arena);
 	return http_status;

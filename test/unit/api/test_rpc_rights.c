@@ -22,9 +22,6 @@
 #define LEASE 7
 #define TURNS 12
 
-/* All tests run below LEVEL_RESTRICTIONS and at it. */
-static bool has_tags;
-
 /* ---- users and roles ---- */
 
 static void
@@ -81,9 +78,6 @@ setup_users(void **state)
 	const EntryLeaseGrant grant = {.id = LEASE, .ttl = 600, .granted = 600};
 
 	(void) setup(state);
-	if (has_tags)
-		(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_RESTRICTIONS},
-							 sizeof(EntryLevel));
 	change_auth(AUTH_USER_ADD, 1, "root", "", "");
 	change_auth(AUTH_USER_GRANT, 0, "root", "root", "");
 	change_auth(AUTH_USER_ADD, 1, "plain", "", "");
@@ -431,7 +425,7 @@ count_voided(Client *client)
 	return entries - 1;
 }
 
-/* [rpc-19] Changes that take nothing from a user void its entries only below the level. */
+/* [rpc-19] Changes that take nothing from a user do not void its entries. */
 static void
 test_unrelated_changes(void **state)
 {
@@ -459,7 +453,7 @@ test_unrelated_changes(void **state)
 		client =
 			i % 2 == 0 ? call_begin("/etcdserverpb.Lease/LeaseGrant", &grant) : begin_put("k", 1);
 		change_auth(changes[i].action, 0, strings[0], strings[1], strings[2]);
-		assert_int_equal(count_voided(client), !has_tags);
+		assert_int_equal(count_voided(client), 0);
 	}
 	client = begin_put("k", 1);
 	change_auth(AUTH_USER_REVOKE, 0, "writer", "reader", "");
@@ -489,7 +483,7 @@ test_changes_at_once(void **state)
 	{
 		served += serve();
 		/* With tags, they share one commit. */
-		assert_int_equal(served, has_tags ? lengthof(clients) : i + 1);
+		assert_int_equal(served, lengthof(clients));
 		turn();
 		expect_done(clients[i]);
 	}
@@ -1238,8 +1232,8 @@ test_jwt(void **state)
 
 	(void) state;
 	use_jwt();
-	check_watch_with_an_outdated_jwt(AUTH_ROLE_ADD, "unrelated", has_tags);
-	check_watch_with_an_outdated_jwt(AUTH_USER_DELETE, "plain", has_tags);
+	check_watch_with_an_outdated_jwt(AUTH_ROLE_ADD, "unrelated", true);
+	check_watch_with_an_outdated_jwt(AUTH_USER_DELETE, "plain", true);
 	check_watch_with_an_outdated_jwt(AUTH_USER_PASSWORD, "reader", false);
 	control.reads_are_local = 1;
 	set_control();
@@ -1376,8 +1370,6 @@ main(void)
 		TEST_USERS(test_gateway),
 		TEST_USERS(test_certificate_without_name),
 	};
-	int failed = cmocka_run_group_tests_name("untagged", tests, NULL, NULL);
 
-	has_tags = true;
-	return failed + cmocka_run_group_tests_name("tagged", tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

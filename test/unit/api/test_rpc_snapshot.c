@@ -77,6 +77,8 @@ is_framed_as_by_etcd(void **state)
 
 	(void) state;
 	put_many(300);
+	/* A cache takes more if memory is spare. */
+	budget.budget.take_spare = NULL;
 	/* Local, and allowed on learners (MAINT-54). */
 	control.is_learner = 1;
 	control.leader_id = 0;
@@ -89,7 +91,7 @@ is_framed_as_by_etcd(void **state)
 		assert_null(message->header);
 		assert_string_equal(message->version, "3.7.0");
 		assert_true(message->blob.len == BLOB_BYTES || message->remaining_bytes == 0);
-		assert_true(budget.taken - before < 1024 * 1024);
+		assert_in_range(budget.taken - before, 0, 1024 * 1024);
 		text_add(&database, message->blob.data, message->blob.len);
 		is_file = message->remaining_bytes > 0;
 		etcdserverpb__snapshot_response__free_unpacked(message, NULL);

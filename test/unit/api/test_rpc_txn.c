@@ -498,10 +498,6 @@ main(void)
 		TEST(test_negative_revision), TEST(test_large_answer_without_pin),
 		TEST(test_proposed_again),
 	};
-	int failed;
 
-	failed = cmocka_run_group_tests(tests, NULL, NULL);
-	/* With linked versions, and with many keys deleted at once. */
-	fixture_links_after = 0;
-	return failed + cmocka_run_group_tests(tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1070,9 +1070,8 @@ test_overtaken_by_removal(void **state)
 	publish();
 	remove_clearings();
 	response = receive(client);
-	/* Without clearings, the removal has not begun, and the client gets its event. */
-	assert_int_equal(response->canceled, fixture->links);
-	assert_int_equal(response->compact_revision, fixture->links ? compact.revision : 0);
+	assert_true(response->canceled);
+	assert_int_equal(response->compact_revision, compact.revision);
 	done(response);
 	fixture_finish_background(fixture);
 	call_end(client);
@@ -1755,10 +1754,6 @@ main(void)
 		TEST(test_each_progress_request_is_answered),
 		TEST(test_no_snapshot_for_a_while),
 	};
-	int failed;
 
-	failed = cmocka_run_group_tests(tests, NULL, NULL);
-	/* With linked versions, and with many keys deleted at once. */
-	fixture_links_after = 0;
-	return failed + cmocka_run_group_tests(tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -156,21 +156,18 @@ compacted_versions_get_no_history(void **state)
 	TreeCursor cursor;
 
 	(void) state;
-	if (store_level(fixture->store) >= LEVEL_LINKED)
-	{
-		fixture->store->state.compacted = fixture->store->state.compaction_done = 5;
-		(void) fixture_grant(fixture, 1);
-		import(fixture, 3, "a", "old", 1);
-		import(fixture, 2, "b", "old", 99);
-		import(fixture, 5, "a", "new", 1);
-		assert_int_equal(store_import_attachments(fixture->store, &lost), RUSD_OK);
-		assert_int_equal(get(fixture, "b").lease, 0);
-		assert_int_equal(lease_in_history(fixture, 5), 1);
-		assert_int_equal(tree_seek(&cursor, &fixture->store->access, fixture->store->revisions.root,
-								   &(TreeKey){.hi = 0}),
-						 RUSD_OK);
-		assert_int_equal(cursor.cell.hi, 5);
-	}
+	fixture->store->state.compacted = fixture->store->state.compaction_done = 5;
+	(void) fixture_grant(fixture, 1);
+	import(fixture, 3, "a", "old", 1);
+	import(fixture, 2, "b", "old", 99);
+	import(fixture, 5, "a", "new", 1);
+	assert_int_equal(store_import_attachments(fixture->store, &lost), RUSD_OK);
+	assert_int_equal(get(fixture, "b").lease, 0);
+	assert_int_equal(lease_in_history(fixture, 5), 1);
+	assert_int_equal(tree_seek(&cursor, &fixture->store->access, fixture->store->revisions.root,
+							   &(TreeKey){.hi = 0}),
+					 RUSD_OK);
+	assert_int_equal(cursor.cell.hi, 5);
 	fixture_destroy(fixture);
 }
 
@@ -275,7 +272,7 @@ main(void)
 		cmocka_unit_test(sort_yields_the_first_of_the_highest_rank),
 	};
 
-	int failed = fixture_run("import", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("import", tests, NULL, NULL);
 
 	return failed + fixture_run_compressed("import", tests, lengthof(tests));
 }

@@ -41,7 +41,7 @@ state_now(Fixture *fixture)
 static void
 raise_level(Fixture *fixture)
 {
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_RESTRICTIONS},
+	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_OLDEST},
 						 sizeof(EntryLevel));
 }
 
@@ -87,6 +87,7 @@ typedef struct Rights
 	ModelUser users[USERS];
 	int32_t types[ROLES][KEYS]; /* -1: no permission */
 	uint32_t admin_restrictions;
+	bool has_tags; /* if not, entries are written as below level 18 */
 } Rights;
 
 typedef struct Run
@@ -214,6 +215,7 @@ static bool
 random_request(Fixture *fixture, const Rights *then, const Rights *now, Totals *totals,
 			   EntryKind *kind)
 {
+	EntryHeader header;
 	uint64_t user = random_below(fixture, USERS), key = random_below(fixture, KEYS);
 	const ModelUser *was = &then->users[user], *is = &now->users[user];
 	bool is_login = random_below(fixture, 4) == 0 && then->state.enabled && now->state.enabled;
@@ -225,13 +227,15 @@ random_request(Fixture *fixture, const Rights *then, const Rights *now, Totals *
 	if (!was->exists || (!is_login && !may_write(then, user, key)))
 		return false;
 	*kind = is_login ? ENTRY_TOKEN : ENTRY_PUT;
-	passed =
-		passes(fixture, header_of(&then->state, user_names[user], !is_admin && !is_login), *kind);
+	header = header_of(&then->state, user_names[user], !is_admin && !is_login);
+	if (!then->has_tags)
+		header.flags &= ~((uint32_t) ENTRY_TAG_MAX << ENTRY_TAG_SHIFT);
+	passed = passes(fixture, header, *kind);
 	for (uint64_t i = 0; i < USERS; i++)
 		others += i != user && then->users[i].restrictions != now->users[i].restrictions;
 	if (!now->state.enabled)
 		assert_true(passed);
-	else if (!then->state.enabled || !then->state.logs_restrictions)
+	else if (!then->state.enabled || !then->has_tags)
 		assert_int_equal(passed, then->state.enabled && !is_changed);
 	else if (is->credentials != was->credentials || (!is_login && !may_write(now, user, key)) ||
 			 (is_admin && !is->roles[0]))
@@ -269,6 +273,7 @@ run_step(Run *run, Totals *totals)
 	{
 		raise_level(fixture);
 		kind = ENTRY_LEVEL;
+		now->has_tags = true;
 	}
 	else if (random_below(fixture, 3) == 0 || !random_request(fixture, then, now, totals, &kind))
 	{
@@ -392,7 +397,6 @@ create_with_holders(uint32_t count)
 	Fixture *fixture = fixture_create(4000, -1);
 	Bytes role = bytes_of("shared");
 
-	raise_level(fixture);
 	enable_auth(fixture);
 	assert_int_equal(change_auth(fixture, AUTH_ROLE_ADD, 0, role, none, none), RUSD_OK);
 	for (uint32_t i = 0; i < count; i++)
@@ -465,7 +469,7 @@ format_is_stable(void **state)
 	Fixture *fixture = create_with_holders(0);
 	static const uint8_t record[RESTRICTION_LOG_BYTES + 16];
 	static const size_t bad_lengths[] = {0, 15, 24, sizeof(record)};
-	AuthState at = {.enabled = true, .revision = 41, .logs_restrictions = true};
+	AuthState at = {.enabled = true, .revision = 41};
 
 	(void) state;
 	assert_int_equal(auth_name_hash(bytes_of("123456789")), 0xe3069283);

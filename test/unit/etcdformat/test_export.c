@@ -361,8 +361,12 @@ main(void)
 		cmocka_unit_test(has_members_alarms_and_versions),
 		cmocka_unit_test(has_leases_users_and_roles),
 	};
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(has_every_revision),
+	};
 
-	int failed = fixture_run("export", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("export", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("export", tests, lengthof(tests));
 }

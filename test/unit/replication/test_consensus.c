@@ -543,24 +543,24 @@ the_time_comes_when_there_is_room(void **state)
 static void
 a_higher_level_waits(void **state)
 {
-	World *world = begin_world_at(1, 1, 10000 * MS);
+	World *world = begin_world_at(LEVEL_OLDEST, LEVEL_OLDEST, 10000 * MS);
 	const ShmControl *told = world->shm->control;
 	Backend backend;
 
 	(void) state;
 	settle(world);
-	assert_int_equal(world->level, 1);
+	assert_int_equal(world->level, LEVEL_OLDEST);
 	assert_int_equal(atomic_load(&told->level_rises_ns), world->now_ns + 10000 * MS);
 	world->now_ns += 9900 * MS;
 	settle(world);
-	assert_int_equal(world->level, 1);
+	assert_int_equal(world->level, LEVEL_OLDEST);
 	tick(world);
 	settle(world);
 	assert_int_equal(world->level, RUSD_LEVEL);
 	assert_int_equal(atomic_load(&told->level_rises_ns), 0);
 	end_world(world);
 
-	world = begin_world_at(1, 1, 10000 * MS);
+	world = begin_world_at(LEVEL_OLDEST, LEVEL_OLDEST, 10000 * MS);
 	settle(world);
 	begin_backend(world, &backend);
 	(void) question_put(&backend.writer, QUESTION_RAISE_LEVEL, 0);
@@ -582,6 +582,25 @@ a_new_cluster_has_the_newest_level(void **state)
 	settle(world);
 	assert_int_equal(world->level, RUSD_LEVEL);
 	end_world(world);
+}
+
+/* Stored data of any level gets that of the previous release at once, and serves only then. */
+static void
+an_old_level_rises_before_clients_are_served(void **state)
+{
+	(void) state;
+	for (uint32_t level = 1; level < LEVEL_OLDEST; level++)
+	{
+		World *world = begin_world_at(level, level, 10000 * MS);
+		uint32_t i = 0;
+
+		settle(world);
+		assert_int_equal(world->level, LEVEL_OLDEST);
+		assert_int_equal(control(world).ready, 1);
+		for (; world->seen[i].header.kind != ENTRY_LEVEL; i++)
+			assert_int_not_equal(world->seen[i].header.kind, ENTRY_MEMBER_ATTRIBUTES);
+		end_world(world);
+	}
 }
 
 /* [consensus-4] All rings are full all the time, and each turn finds room for some of them only. */
@@ -879,6 +898,7 @@ main(void)
 		cmocka_unit_test(a_full_log_waits_and_loses_nothing),
 		cmocka_unit_test(the_time_comes_when_there_is_room),
 		cmocka_unit_test(a_higher_level_waits),
+		cmocka_unit_test(an_old_level_rises_before_clients_are_served),
 		cmocka_unit_test(a_new_cluster_has_the_newest_level),
 		cmocka_unit_test(a_full_log_takes_from_each_backend_in_turn),
 		cmocka_unit_test(a_full_log_takes_from_each_member_in_turn),

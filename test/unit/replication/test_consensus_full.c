@@ -70,19 +70,9 @@ use_pages(World *world, uint64_t pages)
 static void
 it_says_how_full_it_is(void **state)
 {
-	uint32_t before = entry_level(ENTRY_FULL) - 1;
-	World *world = begin_world_with(160 * SHM_FRAME_BYTES, before, before, UINT64_MAX / 2);
+	World *world = begin_ready_of(160 * SHM_FRAME_BYTES);
 
 	(void) state;
-	/* The cluster does not use the entry yet. */
-	world->root.pages_used = 160;
-	settle(world);
-	publish_root(world, atomic_load(&world->shm->positions->applied_index));
-	settle(world);
-	assert_int_equal(control(world).ready, 1);
-	assert_int_equal(atomic_load(&world->shm->root->full), FULL_NOT);
-	end_world(world);
-	world = begin_ready_of(160 * SHM_FRAME_BYTES);
 	world->level = RUSD_LEVEL;
 	assert_int_equal(use_pages(world, 159), FULL_STATE_END);
 	assert_int_equal(use_pages(world, 160), FULL_SERVES);
@@ -510,18 +500,14 @@ compactions_after(World *world, int64_t revision)
 static void
 it_compacts_past_one_bulk_delete(void **state)
 {
-	(void) state;
-	for (uint32_t level = LEVEL_EMPTY_REVISION - 1; level <= LEVEL_EMPTY_REVISION; level++)
-	{
-		World *world = begin_world_with(UINT64_MAX, level, level, UINT64_MAX / 2);
+	World *world = begin_world_with(UINT64_MAX, RUSD_LEVEL, RUSD_LEVEL, 0);
 
-		settle(world);
-		assert_int_equal(compactions_after(world, 10), 1);
-		assert_int_equal(compactions_after(world, 11), 0);
-		/* Older members would not create the revision. */
-		assert_int_equal(compactions_after(world, 20), level == LEVEL_EMPTY_REVISION);
-		end_world(world);
-	}
+	(void) state;
+	settle(world);
+	assert_int_equal(compactions_after(world, 10), 1);
+	assert_int_equal(compactions_after(world, 11), 0);
+	assert_int_equal(compactions_after(world, 20), 1);
+	end_world(world);
 }
 
 int

@@ -65,7 +65,6 @@ enable_history(Net *net, uint64_t origin)
 	for (int i = 0; i < MEMBERS; i++)
 	{
 		shm_history_write(net->nodes[i].shm, &(RootHistory){.origin = origin});
-		atomic_store(&net->nodes[i].shm->root->level, LEVEL_HISTORY);
 	}
 }
 
@@ -94,8 +93,9 @@ the_id_waits_until_all_members_have_tags(void **state)
 
 	(void) state;
 	isolate(net, absent, true);
-	enable_history(net, 0);
 	(void) propose(&backend, 10);
+	ticks(net, 1);
+	enable_history(net, 0);
 	ticks(net, ELECTION / 2);
 	assert_int_not_equal(applied_at(leader(net), ENTRY_PUT), 0);
 	assert_int_equal(applied_at(leader(net), ENTRY_HISTORY), 0);
@@ -111,9 +111,12 @@ the_id_waits_for_the_disk_of_the_leader(void **state)
 {
 	Net *net = begin_ready();
 	Node *node = leader(net);
+	Backend backend = begin_backend(node);
 
 	(void) state;
 	node->disk_stands = true;
+	(void) propose(&backend, 10);
+	ticks(net, 1);
 	enable_history(net, 0);
 	ticks(net, ELECTION / 2);
 	assert_int_equal(applied_at(follower(net), ENTRY_HISTORY), 0);

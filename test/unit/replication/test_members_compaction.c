@@ -122,7 +122,8 @@ an_idle_store_is_left_alone(void **state)
 	(void) state;
 	(void) until_compaction(net);
 	last = (int64_t) (net->now_ns / (1000 * MS)) - 1;
-	ticks(net, 300);
+	/* The last compaction is followed by one entry with the time, within a minute. */
+	ticks(net, 900);
 	assert_int_equal(compacted(&net->nodes[0]), last);
 	before = net->nodes[0].seen_count;
 	ticks(net, 600);

@@ -460,7 +460,6 @@ a_grant_pays_for_its_expiry(void **state)
 	begin_contended();
 	grants = add_writer(leader(net), HEAVY);
 	grants->backend.frames = PAGES - 16;
-	atomic_store(&leader(net)->shm->root->level, entry_level(ENTRY_LEASE_GRANT));
 	stop_appliers(true);
 	before = control(leader(net)).last_index;
 	for (int64_t id = 1; id <= 200; id++)

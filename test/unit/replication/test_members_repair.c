@@ -16,16 +16,6 @@
 
 #define TICKS_PER_SECOND 10
 
-static Net *
-begin_at_level(uint32_t level)
-{
-	Net *net = begin_ready();
-
-	for (uint32_t i = 0; i < MEMBERS; i++)
-		atomic_store(&net->nodes[i].shm->root->level, level);
-	return net;
-}
-
 static void
 corrupt(Node *node)
 {
@@ -78,7 +68,7 @@ last_order(const Node *node)
 static void
 rounds_back_off_up_to_ten_minutes(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *node = follower(net);
 
 	(void) state;
@@ -102,7 +92,7 @@ rounds_back_off_up_to_ten_minutes(void **state)
 static void
 a_full_disk_ends_the_round(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *node = follower(net);
 
 	(void) state;
@@ -121,15 +111,12 @@ a_full_disk_ends_the_round(void **state)
 static void
 only_a_committed_and_flushed_index_is_installed(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *node = follower(net);
 	Backend writer = begin_backend(leader(net));
 	uint64_t index;
 
 	(void) state;
-	/* The higher level tags the term of all further entries. */
-	(void) propose(&writer, 10);
-	ticks(net, 2);
 	index = control(node).commit_index;
 	corrupt(node);
 	assert_int_not_equal(pause_applier(node), 0);
@@ -159,7 +146,7 @@ a_snapshot_of_another_history_is_abandoned(void **state)
 	(void) state;
 	for (uint64_t i = 0; i < 3; i++)
 	{
-		Net *net = begin_at_level(LEVEL_REPAIR);
+		Net *net = begin_ready();
 		Node *node = follower(net);
 		Backend writer = begin_backend(leader(net));
 		uint64_t term;
@@ -183,7 +170,7 @@ a_snapshot_of_another_history_is_abandoned(void **state)
 static void
 a_skipped_proposal_gets_a_reply(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *node = follower(net);
 	Backend writer = begin_backend(node);
 	uint64_t skipped;
@@ -218,7 +205,7 @@ a_skipped_proposal_gets_a_reply(void **state)
 static void
 a_snapshot_of_the_leader_takes_precedence(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *node = follower(net);
 	PeerMessage offer = {.kind = PEER_RAFT,
 						 .raft = {.kind = MESSAGE_SNAPSHOT,
@@ -239,26 +226,11 @@ a_snapshot_of_the_leader_takes_precedence(void **state)
 	end_net(net);
 }
 
-static void
-nothing_is_repaired_below_the_feature_level(void **state)
-{
-	Net *net = begin_at_level(LEVEL_REPAIR - 1);
-	Node *node = follower(net);
-
-	(void) state;
-	/* A new directory has the program's version, whatever the cluster's level is. */
-	node->shm->recovered->directory_version = LEVEL_REPAIR;
-	corrupt(node);
-	assert_int_equal(pause_applier(node), 0);
-	assert_true(has_condition(node, CONDITION_REPAIR_DISABLED));
-	end_net(net);
-}
-
 /* [consensus-23] */
 static void
 no_write_is_refused_while_another_member_can_lead(void **state)
 {
-	Net *net = begin_at_level(LEVEL_REPAIR);
+	Net *net = begin_ready();
 	Node *old_leader = leader(net);
 	Node *node = follower(net);
 	Backend writer = begin_backend(node);
@@ -284,7 +256,6 @@ main(void)
 		cmocka_unit_test(a_snapshot_of_another_history_is_abandoned),
 		cmocka_unit_test(a_skipped_proposal_gets_a_reply),
 		cmocka_unit_test(a_snapshot_of_the_leader_takes_precedence),
-		cmocka_unit_test(nothing_is_repaired_below_the_feature_level),
 		cmocka_unit_test(no_write_is_refused_while_another_member_can_lead),
 	};
 

@@ -243,20 +243,6 @@ data_of_another_history_are_kept(void **state)
 	}
 }
 
-static void
-probes_of_older_versions_are_read(void **state)
-{
-	static const char old[] = "leader 1 2 3 4 5 6";
-	static ProbeReport report = {.revision = 9, .flags = 9, .file_digest = 9};
-	ProbeRequest request = probe_request_decode((Bytes){(const uint8_t *) old, strlen(old)});
-
-	(void) state;
-	assert_true(request.removed_id == 6 && request.revision == 0);
-	assert_true(probe_report_decode("member 1 2 3 4 5 6 7\nname\n", &report));
-	assert_true(report.last_index == 7 && report.revision == 0 && report.flags == 0);
-	assert_int_equal(report.file_digest, 0);
-}
-
 static bool
 invite(Candidate *candidate, uint64_t history_id, uint64_t now_ns)
 {
@@ -513,7 +499,6 @@ main(void)
 		cmocka_unit_test(a_full_disk_keeps_only_the_marker),
 		cmocka_unit_test(a_disk_without_a_size_is_not_full),
 		cmocka_unit_test(data_of_another_history_are_kept),
-		cmocka_unit_test(probes_of_older_versions_are_read),
 		cmocka_unit_test(a_bootstrap_needs_two_equal_rounds),
 		cmocka_unit_test(only_its_source_ends_a_sign),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),

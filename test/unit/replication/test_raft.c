@@ -853,17 +853,10 @@ a_member_that_lost_its_log_is_told_from_an_old_answer(void **state)
 	answer.round = world.raft.round;
 	receive(&world, answer);
 	assert_int_equal(world.update.member_lost_log, A);
-	/* From now on the leader ignores this member and sends it nothing. */
-	step(&world, PROPOSE);
-	step(&world, APPENDED(12, 7000));
-	step(&world, FLUSHED(7000));
-	acknowledge(&world, A, 12);
-	assert_int_equal(world.raft.commit_index, 11);
-	step(&world, (RaftEvent){.kind = RAFT_TURN});
-	assert_null(said(&world, MESSAGE_APPEND, A));
-	assert_non_null(said(&world, MESSAGE_APPEND, B));
-	acknowledge(&world, B, 12);
-	assert_int_equal(world.raft.commit_index, 12);
+	/* Its earlier acknowledgement no longer counts, and it gets a vote floor. */
+	assert_int_equal(world.raft.progress[1].match, 0);
+	step(&world, TICK);
+	assert_int_equal(said(&world, MESSAGE_HEARTBEAT, A)->index, 11);
 }
 
 /*

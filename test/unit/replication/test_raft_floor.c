@@ -9,7 +9,6 @@
 #define WITNESS 0x77
 #define INCARNATION_OF_A 0x1234
 #define TURN ((RaftEvent){.kind = RAFT_TURN})
-#define REPAIR_LOGS ((RaftEvent){.kind = RAFT_REPAIR_LOGS})
 
 /* The member has voted for A in term 4, and has lost everything after entry 10 of term 3. */
 static void
@@ -236,7 +235,6 @@ a_leader_repairs_a_lost_log(void **state)
 
 	(void) state;
 	lead_three(&world);
-	step(&world, REPAIR_LOGS);
 	lose_log_of_a(&world);
 	step(&world, TICK);
 	assert_int_equal(said(&world, MESSAGE_HEARTBEAT, A)->index, 12);
@@ -264,25 +262,6 @@ a_leader_repairs_a_lost_log(void **state)
 	assert_int_equal(said(&world, MESSAGE_APPEND, A)->index, 5);
 	acknowledge(&world, A, 12);
 	assert_int_equal(world.raft.commit_index, 12);
-}
-
-static void
-an_ignored_member_is_repaired_after_the_upgrade(void **state)
-{
-	World world = {0};
-
-	(void) state;
-	lead_three(&world);
-	lose_log_of_a(&world);
-	step(&world, TICK);
-	assert_int_equal(said(&world, MESSAGE_HEARTBEAT, A)->index, 0);
-	step(&world, TURN);
-	assert_null(said(&world, MESSAGE_APPEND, A));
-	step(&world, REPAIR_LOGS);
-	step(&world, TICK);
-	assert_int_equal(said(&world, MESSAGE_HEARTBEAT, A)->index, 12);
-	step(&world, TURN);
-	assert_non_null(said(&world, MESSAGE_APPEND, A));
 }
 
 /* [raft-24] */
@@ -361,7 +340,6 @@ main(void)
 		cmocka_unit_test(only_a_fresh_echo_lowers_infinity),
 		cmocka_unit_test(a_heartbeat_only_raises_a_finite_floor),
 		cmocka_unit_test(a_leader_repairs_a_lost_log),
-		cmocka_unit_test(an_ignored_member_is_repaired_after_the_upgrade),
 		cmocka_unit_test(a_leader_does_not_rely_on_a_floor_holder),
 		cmocka_unit_test(a_refused_candidate_names_the_floor),
 		cmocka_unit_test(the_witness_outvotes_a_floor),

@@ -69,10 +69,6 @@ a_voter_that_asks_for_a_read_index_confirms_it(void **state)
 	world.raft.configuration.members[1].is_learner = true;
 	receive(&world, question);
 	assert_int_equal(world.update.message_count, 0);
-	world.raft.configuration.members[1].is_learner = false;
-	world.raft.progress[1].has_lost_log = true;
-	receive(&world, question);
-	assert_int_equal(world.update.message_count, 0);
 	step(&world, (RaftEvent){.kind = RAFT_TURN});
 	assert_non_null(said(&world, MESSAGE_HEARTBEAT, B));
 }

@@ -228,9 +228,9 @@ put_object(Fixture *fixture, uint32_t number)
 	return lengths[kind];
 }
 
-/* What they take at a level of the cluster, when each was changed twice and all history is removed. */
+/* What they take when each was changed twice and all history is removed. */
 static void
-objects(uint32_t level)
+objects(void)
 {
 	const uint32_t count = 80000;
 	Fixture *fixture = fixture_create(200000, -1);
@@ -238,13 +238,12 @@ objects(uint32_t level)
 	double bytes = 0;
 	double began;
 
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = level}, sizeof(EntryLevel));
 	for (uint32_t i = 0; i < count; i++)
 		bytes += (double) put_object(fixture, i);
 	began = now_us();
 	for (uint32_t i = 0; i < 2 * count; i++)
 		(void) put_object(fixture, (uint32_t) ((uint64_t) i * 7919 % count));
-	(void) printf("# level %u: change an object: %.2f us", level, (now_us() - began) / 2 / count);
+	(void) printf("# change an object: %.2f us", (now_us() - began) / 2 / count);
 	fixture->model.revision = root->revision;
 	(void) fixture_compact(fixture, root->revision, false);
 	fixture_finish_background(fixture);
@@ -253,7 +252,7 @@ objects(uint32_t level)
 	fixture_destroy(fixture);
 }
 
-/* "linked", "packed": in the layout of LEVEL_CLEARED or LEVEL_PACKED.  "objects LEVEL": only that. */
+/* With the argument "objects", it measures only those. */
 int
 main(int argc, char **argv)
 {
@@ -261,15 +260,11 @@ main(int argc, char **argv)
 	EntryCompact compact;
 	double began;
 
-	if (argc > 2 && strcmp(argv[1], "objects") == 0)
+	if (argc > 1 && strcmp(argv[1], "objects") == 0)
 	{
-		objects((uint32_t) atoi(argv[2]));
+		objects();
 		return 0;
 	}
-	if (argc > 1 && strcmp(argv[1], "linked") == 0)
-		fixture_packs_after = UINT64_MAX;
-	if (argc > 1)
-		fixture_links_after = 0;
 	fixture = fixture_create(65536, -1);
 	puts_in_batches(fixture, "new, ascending", 100, 1, 0);
 	puts_in_batches(fixture, "again, scattered", 100, 7919, 0);

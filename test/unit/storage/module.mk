@@ -48,7 +48,7 @@ test_space_EXTRA := test/unit/fixtures/pages_fixture.o
 test_space_OBJS := $(patsubst %.c,%.o,$(wildcard src/backend/storage/btree/*.c src/backend/storage/pagecache/*.c \
 	src/backend/base/ipc/*.c src/backend/base/utils/*.c src/backend/base/port/*.c))
 # The store's tests share a fixture, a model and the modules below the store.
-STORE_TESTS := test_store test_range test_txn test_compact test_changeover test_packed test_compress test_events test_hash test_history test_system test_level test_lease test_detach \
+STORE_TESTS := test_store test_range test_txn test_compact test_stored test_packed test_compress test_events test_hash test_history test_system test_level test_lease test_detach \
 	test_leaseindex \
 	test_usage test_users test_budgets test_verdict test_full test_searches test_scans test_estimate
 UNIT_TESTS += $(STORE_TESTS)

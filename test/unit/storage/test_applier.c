@@ -124,6 +124,7 @@ node_destroy(Node *node)
 {
 	applier_destroy(node->applier);
 	shm_destroy(node->shm);
+	assert_int_equal(node->fs->unlink(node->fs, VERSION_FILE_NAME), 0);
 	fs_os_close(node->fs);
 	assert_int_equal(rmdir(node->directory), 0);
 	free(node);
@@ -541,7 +542,7 @@ test_physical_compaction(void **state)
 		status = applier_step(node->applier);
 		assert_int_equal(status, RUSD_OK);
 	}
-	assert_in_range(turns, 5, 100);
+	assert_in_range(turns, 4, 100);
 	assert_int_equal(reply.sequence, sequence);
 	assert_int_equal(reply.status, RUSD_OK);
 	node_destroy(node);

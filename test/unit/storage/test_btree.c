@@ -35,8 +35,8 @@ typedef struct Shape
 	uint32_t versions; /* values of hi */
 	bool ascending;
 	uint32_t deletes; /* per cent */
-	bool halves;      /* overflow pages may be halves */
-	bool mixes;       /* cells have the layouts of all levels, at random */
+	bool halves;      /* some overflow pages are halves */
+	bool mixes;       /* cells are packed or not, at random */
 } Shape;
 
 static const Shape shapes[] = {
@@ -55,7 +55,7 @@ static const Shape shapes[] = {
 	{"large cells in both layouts", 4000, 600, 5, 1300, 4000, 3, false, 40, true, true},
 	{"long keys in their cells", 2500, 300, 0, 12000, 3000, 2, false, 40, true, true},
 	{"inline keys that differ late", 2500, 300, 1000, 2000, 600, 2, false, 40, true, true},
-	{"long separators on many levels", 6000, 2500, 950, 700, 600, 2, false, 25, true, true},
+	{"long separators on many levels", 6000, 2500, 950, 700, 600, 2, false, 25, false, true},
 };
 
 typedef struct Snapshot
@@ -109,8 +109,7 @@ check_run(Run *run)
 				   sizeof(message)) != RUSD_OK)
 		fail_msg("%s: %s", run->shape->name, message);
 	assert_int_equal(run->seen_pages + (run->seen_halves + 1) / 2, space_pages_used(run->space));
-	assert_true(run->writer.halves ? run->seen_halves > 0 || run->model.count < 50
-								   : run->seen_halves == 0);
+	assert_true(!run->shape->halves || run->seen_halves > 0 || run->model.count < 50);
 }
 
 static TreeKey
@@ -158,7 +157,6 @@ operate(Run *run)
 	TreeKey key = random_key(run);
 
 	run->writer.packs = run->shape->mixes && random_below(&run->random, 8) > 0;
-	run->writer.inlines_keys = run->shape->mixes && dice % 4 > 0;
 	if (run->model.count > 0 && random_below(&run->random, 3) == 0)
 	{
 		key = existing_key(run);
@@ -178,10 +176,11 @@ operate(Run *run)
 		size_t place = model_place(&run->model, &key, &equal);
 		uint8_t flags = (uint8_t) random_below(&run->random, 4);
 
-		assert_int_equal(tree_set_flags(&run->writer, &key, flags),
-						 equal ? RUSD_OK : RUSD_NOT_FOUND);
+		/* The same value again, with other flags. */
 		if (equal)
-			run->model.cells[place].flags = flags;
+			model_tree_insert(&run->model, &run->writer, &key, flags,
+							  run->model.cells[place].value_seed,
+							  run->model.cells[place].value_length);
 	}
 	else
 		model_tree_insert(&run->model, &run->writer, &key, (uint8_t) random_below(&run->random, 4),
@@ -359,7 +358,6 @@ begin_run(Run *run, const Shape *shape)
 	run->shm = pages_shm_create(FRAMES);
 	assert_int_equal(space_create(run->shm, 0, NULL, 0, &run->space), RUSD_OK);
 	run->writer = pages_writer(run->shm, run->space);
-	run->writer.halves = shape->halves;
 	run->writer.packs = shape->mixes;
 	run->key_buffer = malloc(shape->prefix + shape->key_longest + 1);
 	run->seen = calloc(map_words(FRAMES), sizeof(uint64_t));
@@ -504,47 +502,6 @@ ordered_keys_leave_room(void **state)
 	/* 24 cells fill seven eighths of a leaf. */
 	assert_in_range(pages, 2000 / 25, 2000 / 23);
 	assert_in_range(space_pages_used(run.space), pages, pages + 1);
-	end_run(&run);
-}
-
-/*
- * tree_append() gives the same tree as tree_insert() while other cells are deleted.  It refuses any
- * key but the highest.
- */
-static void
-appending_keeps_the_order(void **state)
-{
-	Run run;
-	uint8_t value[3000];
-
-	(void) state;
-	begin_run(&run, &shapes[3]);
-	for (uint64_t revision = 1; revision <= 4000; revision++)
-	{
-		TreeKey key = {.hi = revision, .lo = revision % 3};
-		size_t length = random_below(&run.random, revision % 10 == 0 ? sizeof(value) : 40);
-		size_t head = Min(length, 24);
-
-		model_value(revision, value, length);
-		assert_int_equal(tree_append(&run.writer, &key, (uint8_t) (revision % 4),
-									 (Bytes){value, head}, (Bytes){value + head, length - head}),
-						 RUSD_OK);
-		model_insert(&run.model, &key, (uint8_t) (revision % 4), revision, length);
-		assert_int_equal(tree_append(&run.writer, &key, 0, (Bytes){NULL, 0}, (Bytes){NULL, 0}),
-						 RUSD_DAMAGED);
-		/* The last cells go too, and sometimes all of them. */
-		while (run.model.count > 0 && (revision % 1000 < 20 ? random_below(&run.random, 50) != 0
-															: random_below(&run.random, 3) == 0))
-		{
-			key = existing_key(&run);
-			assert_int_equal(tree_delete(&run.writer, &key), RUSD_OK);
-			model_delete(&run.model, &key);
-		}
-		if (revision % 50 == 0)
-			publish(&run);
-	}
-	check_run(&run);
-	model_check_tree(&run.model, &run.writer.access, run.writer.root);
 	end_run(&run);
 }
 
@@ -811,7 +768,6 @@ empty_trees_have_nothing(void **state)
 					 RUSD_END);
 	assert_int_equal(tree_previous(&cursor), RUSD_END);
 	assert_int_equal(tree_delete(&run.writer, &key), RUSD_NOT_FOUND);
-	assert_int_equal(tree_set_flags(&run.writer, &key, 1), RUSD_NOT_FOUND);
 	assert_int_equal(tree_sum(&run.writer.access, run.writer.root, pages_weigh, NULL, NULL, &sum),
 					 RUSD_OK);
 	assert_int_equal(sum.weight[0], 0);
@@ -856,7 +812,6 @@ main(int argc, char **argv)
 		cmocka_unit_test(a_chain_dies_unread),
 		cmocka_unit_test(appended_keys_fill_pages),
 		cmocka_unit_test(ordered_keys_leave_room),
-		cmocka_unit_test(appending_keeps_the_order),
 		cmocka_unit_test(versions_of_hot_keys_fill_pages),
 		WITH(random_work, 0),
 		WITH(random_work, 1),

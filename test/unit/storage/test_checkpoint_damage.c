@@ -274,42 +274,6 @@ a_damaged_map_is_refused(void **state)
 	memory_files_destroy(files);
 }
 
-static uint32_t
-map_version(Node *node)
-{
-	ControlRecord record;
-	MapHeader header;
-	uint64_t length;
-	const uint8_t *bytes;
-
-	assert_int_equal(node_checkpoint(node), RUSD_OK);
-	assert_int_equal(control_read(node->fs, &record), RUSD_OK);
-	bytes = memory_files_bytes(node->files, record.map_file == 0 ? "map.0.0" : "map.0.1", &length);
-	assert_non_null(bytes);
-	memcpy(&header, bytes, sizeof(header));
-	return header.version;
-}
-
-/* Until the first page is split, an older program can read the map. */
-static void
-maps_have_halves_only_if_there_are_any(void **state)
-{
-	MemoryFiles *files = memory_files_create(9);
-	Node node;
-
-	(void) state;
-	write_first_control(memory_files_ops(files));
-	assert_int_equal(node_start(&node, files), RUSD_OK);
-	node.writer.halves = false;
-	node_work(&node, 300, 0);
-	assert_int_equal(map_version(&node), MAP_VERSION);
-	node.writer.halves = true;
-	node_work(&node, 300, 0);
-	assert_int_equal(map_version(&node), MAP_VERSION_HALVES);
-	node_stop(&node);
-	memory_files_destroy(files);
-}
-
 /* An older program must not read data of a new level, also if the disk was full when the level rose. */
 static void
 the_version_rises_on_a_full_disk(void **state)
@@ -338,7 +302,6 @@ main(void)
 		cmocka_unit_test(the_control_record_survives_torn_writes),
 		cmocka_unit_test(a_damaged_control_record_is_refused),
 		cmocka_unit_test(a_damaged_map_is_refused),
-		cmocka_unit_test(maps_have_halves_only_if_there_are_any),
 		cmocka_unit_test(the_version_rises_on_a_full_disk),
 	};
 

@@ -19,7 +19,7 @@ begin(Node *node, SimDisk *disk, uint64_t member)
 {
 	assert_int_equal(node_begin(node, disk, member), RUSD_OK);
 	add_member(node, 1, 0);
-	assert_int_equal(raise_level(node, LEVEL_PACKED), RUSD_OK);
+	assert_int_equal(raise_level(node, RUSD_LEVEL), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
 }
 

@@ -43,7 +43,7 @@ test_points(void **state)
 }
 
 /*
- * [store-3] COMPACT-6: a tombstone at exactly the compacted revision stays.  The next compaction
+ * COMPACT-6: a tombstone at exactly the compacted revision stays.  The next compaction
  * above it removes it.
  */
 static void
@@ -151,14 +151,11 @@ static void
 test_hash_passes_new_keys(void **state)
 {
 	Fixture *fixture = fixture_create(8000, -1);
-	EntryLevel level = {.level = LEVEL_LINKED};
 	uint32_t slices = 0;
 	int64_t revision;
 	char key[16];
 
 	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	fixture->links = true;
 	(void) fixture_put(fixture, "key", "1");
 	(void) fixture_compact(fixture, fixture->model.revision, false);
 	fixture_finish_background(fixture);
@@ -269,7 +266,7 @@ test_values_of_absent_leaves(void **state)
 	(void) fixture_op(fixture, &delete);
 	snapshot = fixture_snapshot(fixture);
 	status = store_tree(&snapshot, STORE_TREES, &walk.root);
-	assert_int_equal(status, fixture->links ? RUSD_OK : RUSD_END);
+	assert_int_equal(status, RUSD_OK);
 	while (status == RUSD_OK && (status = tree_walk_next(&walk, &page)) == RUSD_OK)
 	{
 		assert_true(count < lengthof(pages));
@@ -413,8 +410,6 @@ test_full_cache(void **state)
 		(void) store_make_room(fixture->store, 0);
 		store_publish_counts(fixture->store);
 	}
-	/* One removal in each slice, because all frames are promised.  Linked ones may go many at once. */
-	assert_true(fixture->links || slices > revision - 10);
 	assert_true(store_root(fixture->store)->pages_free > 300);
 	for (int i = 0; i < 40; i++)
 		(void) fixture_put(fixture, "a", "small");
@@ -796,7 +791,11 @@ main(void)
 		cmocka_unit_test(test_shrinking_moves_large_values),
 		cmocka_unit_test(test_defragment_waits),
 	};
-	int failed = fixture_run("compact", tests, lengthof(tests));
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(test_random_compactions),
+	};
+	int failed = cmocka_run_group_tests_name("compact", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("compact", tests, lengthof(tests));
 }

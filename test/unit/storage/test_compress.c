@@ -21,15 +21,13 @@ static uint8_t original[LONGEST];
 static uint8_t decoded[LONGEST];
 
 static Fixture *
-create_at_level(uint32_t level)
+create_compressing(void)
 {
 	Fixture *fixture;
 
-	fixture_links_after = fixture_packs_after = 0;
 	config.value_compression = true;
 	config.quota_mode = "serve";
 	fixture = fixture_create(4000, -1);
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = level}, sizeof(EntryLevel));
 	(void) store_publish(fixture->store);
 	return fixture;
 }
@@ -101,7 +99,7 @@ static void
 cells_have_the_documented_bytes(void **state)
 {
 	static const uint8_t head[] = {8, 1, 0x80, 0x20};
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	RangeItem item = put(fixture, "k", make_value(fixture, 0, 4096, 1));
 	const uint8_t *frame = inline_value(&item.cell).data + sizeof(head);
 	uint32_t crc = crc32c(4096, original, 4096);
@@ -118,13 +116,10 @@ cells_have_the_documented_bytes(void **state)
 static void
 only_what_gains_is_compressed(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE - 1);
+	Fixture *fixture = create_compressing();
 	Bytes zeros = make_value(fixture, 0, 1000, 1);
 
 	(void) state;
-	assert_false(put(fixture, "k", zeros).is_compressed);
-	fixture_destroy(fixture);
-	fixture = create_at_level(LEVEL_DENSE);
 	config.value_compression = false;
 	assert_false(put(fixture, "k", zeros).is_compressed);
 	config.value_compression = true;
@@ -149,7 +144,7 @@ only_what_gains_is_compressed(void **state)
 static void
 random_values_rarely_reach_zstd(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	uint32_t passed = 0;
 
 	(void) state;
@@ -166,7 +161,7 @@ values_at_the_frame_limits_are_read_in_any_pieces(void **state)
 	static const size_t lengths[] = {
 		320, 3500, FRAME_BYTES - 1, FRAME_BYTES, FRAME_BYTES + 1, 3 * FRAME_BYTES + 700};
 	static const size_t pieces[] = {7, 1024, FRAME_BYTES, FRAME_BYTES + 5, LONGEST};
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 
 	(void) state;
 	for (size_t i = 0; i < 2 * lengthof(lengths); i++)
@@ -190,7 +185,7 @@ values_at_the_frame_limits_are_read_in_any_pieces(void **state)
 static void
 each_frame_is_decoded_once(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	RangeItem item = put(fixture, "k", make_value(fixture, 0, LONGEST, 16));
 	uint64_t work = read_in_pieces(fixture, &item, LONGEST);
 
@@ -206,7 +201,7 @@ interleaved_readers_get_their_own_values(void **state)
 {
 	static const char *const keys[] = {"a", "b", "c"};
 	const size_t length = 80000;
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	ValueReader readers[lengthof(keys)] = {0};
 	size_t offsets[lengthof(keys)] = {0};
 	RangeItem items[lengthof(keys)];
@@ -238,7 +233,7 @@ interleaved_readers_get_their_own_values(void **state)
 static void
 a_corrupt_frame_never_gives_a_wrong_value(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	RangeItem stored;
 	TreeCell cell;
 	uint8_t bytes[TREE_INLINE_MAX];
@@ -294,7 +289,7 @@ hash_kv_at(const Snapshot *snapshot, int64_t revision)
 static uint64_t
 hash_after_history(bool compresses, uint32_t hashes[3])
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	Snapshot snapshot;
 	HashAll *job;
 	Status status;
@@ -342,7 +337,7 @@ hashes_do_not_depend_on_compression(void **state)
 static void
 compaction_drops_compressed_values_of_a_bulk_delete(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 	Snapshot snapshot;
 	ChangeWalk walk;
 	RangeItem item;
@@ -398,7 +393,7 @@ work_of_put(Fixture *fixture, Bytes value, uint16_t flags)
 static void
 compression_is_charged_to_the_writer(void **state)
 {
-	Fixture *fixture = create_at_level(LEVEL_DENSE);
+	Fixture *fixture = create_compressing();
 
 	(void) state;
 	assert_int_equal(work_of_put(fixture, make_value(fixture, 0, 10000, 256), 0), 0);
@@ -441,7 +436,7 @@ the_work_limit_does_not_depend_on_compression(void **state)
 	(void) state;
 	for (int compresses = 0; compresses < 2; compresses++)
 	{
-		Fixture *fixture = create_at_level(LEVEL_DENSE);
+		Fixture *fixture = create_compressing();
 		Bytes value = make_value(fixture, 0, 65536, 4);
 
 		config.value_compression = compresses;

@@ -29,13 +29,11 @@ typedef struct World
 	int32_t leases;         /* their numbers begin with 1 */
 	int32_t lease_of[KEYS]; /* 0: the key has none */
 	bool is_long[KEYS];
-	uint64_t told;        /* the pages that a backend has estimated for the last entry */
-	uint64_t used;        /* and those that it has taken */
-	uint64_t dense_after; /* from this entry on, attached keys go into the lease index */
+	uint64_t told; /* the pages that a backend has estimated for the last entry */
+	uint64_t used; /* and those that it has taken */
 } World;
 
 /* The second run uses the lease index, from the start or mixed with older tables. */
-static bool reaches_dense;
 
 /* Half of the ids are negative.  The tables have the order of the numbers all the same. */
 static int64_t
@@ -62,7 +60,6 @@ world_create(int32_t leases, uint64_t seed)
 	world->fixture = fixture_create(65536, -1);
 	world->fixture->seed += seed;
 	world->leases = leases;
-	world->dense_after = reaches_dense ? seed % 3 * KEYS / 8 : UINT64_MAX;
 	clear_keys_min = 1000;
 	for (int32_t lease = 1; lease <= leases; lease++)
 	{
@@ -89,10 +86,6 @@ put(World *world, uint32_t key, int32_t lease, bool is_long)
 	uint32_t length = op_encode((uint8_t *) body, &header, key_of(buffer, key, is_long), (Bytes){0},
 								bytes_of("value"));
 
-	if (world->fixture->index >= world->dense_after &&
-		store_level(world->fixture->store) < LEVEL_DENSE)
-		(void) fixture_entry(world->fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_DENSE},
-							 sizeof(EntryLevel));
 	assert_int_equal(fixture_entry(world->fixture, ENTRY_PUT, body, length).status, RUSD_OK);
 	if (key % 500 == 0)
 		(void) store_publish(world->fixture->store);
@@ -220,7 +213,7 @@ random_deletions(void **state)
 	static const int32_t leases[] = {1, 3, 40, 400, LEASES_MOST};
 
 	(void) state;
-	for (uint32_t round = reaches_dense; round < 2 * lengthof(leases); round += 1u + reaches_dense)
+	for (uint32_t round = 0; round < 2 * lengthof(leases); round++)
 	{
 		World *world = world_create(leases[round / 2], round);
 		Fixture *fixture = world->fixture;
@@ -349,10 +342,6 @@ main(void)
 		cmocka_unit_test(a_lease_in_some_pieces_takes_few_pages),
 		cmocka_unit_test(a_lease_in_many_pieces_makes_few_clearings),
 	};
-	int failed;
 
-	fixture_links_after = 0;
-	failed = cmocka_run_group_tests(tests, NULL, NULL);
-	reaches_dense = true;
-	return failed + cmocka_run_group_tests(tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,8 +166,7 @@ test_delete_many(void **state)
 {
 	(void) state;
 	delete_many(false);
-	if (fixture_links_after == 0)
-		delete_many(true);
+	delete_many(true);
 }
 
 static void
@@ -183,7 +182,7 @@ delete_between(Fixture *fixture, const char *from, const char *to)
 
 /* The mean length says nothing about overflow pages: here it is under 512 bytes. */
 static void
-delete_mixed_lengths(bool upgrades, int long_length, uint32_t every)
+delete_mixed_lengths(int long_length, uint32_t every)
 {
 	Fixture *fixture = fixture_create(8192, -1);
 	Snapshot snapshot;
@@ -197,10 +196,6 @@ delete_mixed_lengths(bool upgrades, int long_length, uint32_t every)
 		(void) snprintf(key, sizeof(key), "key/%0*u", i % every == 0 ? long_length : 8, i);
 		(void) fixture_put(fixture, key, "v");
 	}
-	/* Then tombstones keep keys inline that had overflow pages. */
-	if (upgrades)
-		(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_DENSE},
-							 sizeof(EntryLevel));
 	(void) store_publish(fixture->store);
 	snapshot = fixture_snapshot(fixture);
 	clear_keys_min = UINT64_MAX;
@@ -217,12 +212,9 @@ static void
 test_delete_long_keys_among_short_ones(void **state)
 {
 	(void) state;
-	for (int upgrades = 0; upgrades <= 1; upgrades++)
-	{
-		delete_mixed_lengths(upgrades, 1030, 3);
-		delete_mixed_lengths(upgrades, 2600, 6);
-		delete_mixed_lengths(upgrades, 4400, 10);
-	}
+	delete_mixed_lengths(1030, 3);
+	delete_mixed_lengths(2600, 6);
+	delete_mixed_lengths(4400, 10);
 }
 
 /*
@@ -448,9 +440,6 @@ test_estimate_of_leased_puts(void **state)
 
 		for (int64_t id = 1; id <= 2; id++)
 			assert_int_equal(fixture_grant(fixture, id).status, RUSD_OK);
-		if (fixture->packs)
-			(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = LEVEL_DENSE},
-								 sizeof(EntryLevel));
 		(void) store_publish(fixture->store);
 		/* 0.15.0 reserved 21 pages per put. */
 		assert_in_range(apply_leased_puts(fixture, 1000, 10, leases), 1, 21 * 1000);
@@ -474,5 +463,5 @@ main(void)
 		cmocka_unit_test(test_estimate_of_what_may_come),
 	};
 
-	return fixture_run("estimate", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("estimate", tests, NULL, NULL);
 }

@@ -483,8 +483,6 @@ put_and_delete_at_once(Bytes range_end)
 	(void) fixture_op(fixture, &txn);
 	(void) fixture_compact(fixture, fixture->model.revision, false);
 	fixture_finish_background(fixture);
-	if (!fixture->links)
-		model_compact(&fixture->model, fixture->model.compacted);
 	check_changes(fixture, fixture->model.compacted);
 	/* The next compaction removes the deletion, too. */
 	(void) fixture_put(fixture, "b", "2");
@@ -565,8 +563,12 @@ main(void)
 		cmocka_unit_test(test_nobody_is_overtaken),
 		cmocka_unit_test(test_slow_ones_are_told),
 	};
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(test_random_histories),
+	};
 
-	int failed = fixture_run("events", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("events", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("events", tests, lengthof(tests));
 }

@@ -394,5 +394,5 @@ main(void)
 		cmocka_unit_test(broken_entries_are_refused),
 	};
 
-	return fixture_run("follow", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("follow", tests, NULL, NULL);
 }

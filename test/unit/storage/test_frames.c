@@ -261,7 +261,9 @@ frames_stay_warm_while_writes_need_them(void **state)
 		node->now_ns += SECOND / 10;
 		assert_int_equal(node_turn(node, &did), RUSD_OK);
 	}
-	assert_true(frames_with_memory(node->shm) <= layout->buffer_count / 16);
+	/* The newest history stays resident, and 64 frames are spare. */
+	assert_in_range(frames_with_pages(node->shm), 0, layout->buffer_count / 16);
+	assert_in_range(frames_with_memory(node->shm) - frames_with_pages(node->shm), 0, 64);
 }
 
 /* Each update copies pages that are freed at once.  They must not keep the memory of an earlier burst. */

@@ -375,5 +375,5 @@ main(void)
 		cmocka_unit_test(members_agree),
 	};
 
-	return fixture_run("full", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("full", tests, NULL, NULL);
 }

@@ -26,7 +26,7 @@ set_up(void **state)
 	pair = *state;
 	assert_int_equal(node_begin(&pair->source, pair->disks[0], 1), RUSD_OK);
 	add_member(&pair->source, 1, 0);
-	assert_int_equal(raise_level(&pair->source, LEVEL_HALVES), RUSD_OK);
+	assert_int_equal(raise_level(&pair->source, RUSD_LEVEL), RUSD_OK);
 	return result;
 }
 
@@ -208,40 +208,6 @@ a_file_may_end_with_half_a_page(void **state)
 	}
 }
 
-/*
- * Below the level, no page is split: an older program could not read it.  Above it, what lies there stays as it
- * is, and new values take halves.  The source has had the level from the beginning, and holds the same.
- */
-static void
-old_values_stay_readable(void **state)
-{
-	Pair *pair = *state;
-	Node *source = &pair->source;
-	Node *node = &pair->target;
-
-	assert_int_equal(node_begin(node, pair->disks[1], 1), RUSD_OK);
-	add_member(node, 1, 0);
-	assert_int_equal(raise_level(node, LEVEL_HALVES - 1), RUSD_OK);
-	write_keys(source, 1, 1);
-	write_keys(node, 1, 1);
-	assert_int_equal(count_halves(node, PAGE_FREE), 2 * node->shm->layout.frame_count);
-	assert_int_equal(raise_level(source, LEVEL_HALVES), RUSD_OK);
-	assert_int_equal(raise_level(node, LEVEL_HALVES), RUSD_OK);
-	assert_int_equal(commit(source), RUSD_OK);
-	assert_int_equal(commit(node), RUSD_OK);
-	assert_same_state(source, node);
-	for (uint64_t round = 2; round < 4; round++)
-	{
-		write_keys(source, round, round);
-		write_keys(node, round, round);
-		assert_in_range(count_halves(node, PAGE_FREE), 1,
-						2 * node->shm->layout.frame_count - KEYS / 2);
-		assert_same_state(source, node);
-		restart(node, 1);
-		assert_same_state(source, node);
-	}
-}
-
 int
 main(void)
 {
@@ -252,7 +218,6 @@ main(void)
 		cmocka_unit_test_setup_teardown(halves_are_sent, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(halves_are_joined, set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(a_file_may_end_with_half_a_page, set_up, pair_tear_down),
-		cmocka_unit_test_setup_teardown(old_values_stay_readable, set_up, pair_tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -60,8 +60,7 @@ model_hash(const Model *model, int64_t revision, int64_t compacted, bool of_comp
 		const ModelVersion *version = &model->versions[i];
 
 		if (version->main > revision ||
-			(version->main <= compacted && any && !model_keeps(model, version, revision)) ||
-			(version->main <= compacted && fixture_links_after != UINT64_MAX &&
+			(version->main <= compacted &&
 			 !model_keeps(model, version, any ? revision : compacted)) ||
 			(version->tombstone && version->main == compacted))
 			continue;
@@ -306,14 +305,11 @@ static void
 test_large_store_is_not_read(void **state)
 {
 	Fixture *fixture = fixture_create(8000, -1);
-	EntryLevel level = {.level = LEVEL_CLEARED};
 	uint64_t usual = whole_hash_most_bytes;
 	int64_t before = 0;
 	char key[16];
 
 	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	fixture->links = true;
 	for (int round = 0; round < 4; round++)
 	{
 		int64_t revision;
@@ -350,12 +346,9 @@ test_changes_are_not_read_again(void **state)
 {
 	Fixture *fixture = fixture_create(8000, -1);
 	Model *model = &fixture->model;
-	EntryLevel level = {.level = LEVEL_CLEARED};
 	char key[16];
 
 	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	fixture->links = true;
 	for (int round = 0; round < 3; round++)
 	{
 		int64_t revision;
@@ -404,8 +397,6 @@ test_several_walks(void **state)
 	fixture_finish_background(fixture);
 	fixture_history(fixture, 20);
 	snapshot = fixture_snapshot(fixture);
-	/* The process startup compares hashes before the applier has told the level. */
-	atomic_store(&fixture->shm->root->level, 0);
 	for (uint32_t most = 1; most < 60; most += 1 + most / 4)
 	{
 		HashJob job;
@@ -416,13 +407,13 @@ test_several_walks(void **state)
 		Status status;
 
 		/* The applier does so: other processes sleep until they have a page. */
-		hash_job_begin(&job, fixture->links, revision, snapshot.root.compacted, true);
+		hash_job_begin(&job, revision, snapshot.root.compacted, true);
 		job.linked.living.most = most;
 		wanted = make_hash(fixture, revision, true).value;
 		access.wait = read_later;
 		slow.access = &access;
 		fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
-		while ((status = hash_job_step(&job, &slow, 1 + most % 5)) == RUSD_AGAIN)
+		while ((status = hash_linked_step(&job, &slow, 1 + most % 5)) == RUSD_AGAIN)
 		{
 			/* Pages may be forgotten at any time. */
 			if (random_below(fixture, 16) == 0)
@@ -430,7 +421,7 @@ test_several_walks(void **state)
 		}
 		assert_int_equal(status, RUSD_OK);
 		assert_int_equal(job.crc, wanted);
-		hash_job_end(&job);
+		hash_linked_end(&job);
 		fixture_change_overflow(fixture, PAGE_ABSENT, PAGE_RESIDENT);
 	}
 	snapshot_unpin(&snapshot);
@@ -459,20 +450,20 @@ test_small_windows(void **state)
 		HashJob job;
 		Status status;
 
-		hash_job_begin(&job, fixture->links, revision, model->compacted, true);
+		hash_job_begin(&job, revision, model->compacted, true);
 		job.linked.window.most = most;
 		access.wait = read_later;
 		slow.access = &access;
 		fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
-		while ((status = hash_job_step(&job, &slow, 1 + most % 5)) == RUSD_AGAIN)
+		while ((status = hash_linked_step(&job, &slow, 1 + most % 5)) == RUSD_AGAIN)
 		{
 			if (random_below(fixture, 64) == 0)
 				fixture_change_overflow(fixture, PAGE_RESIDENT, PAGE_ABSENT);
 		}
 		assert_int_equal(status, RUSD_OK);
-		assert_in_range(job.linked.window.capacity, fixture->links, most);
+		assert_in_range(job.linked.window.capacity, 1, most);
 		assert_int_equal(job.crc, model_hash(model, revision, model->compacted, true));
-		hash_job_end(&job);
+		hash_linked_end(&job);
 		fixture_change_overflow(fixture, PAGE_ABSENT, PAGE_RESIDENT);
 	}
 	snapshot_unpin(&snapshot);
@@ -504,7 +495,7 @@ test_writes_between_steps(void **state)
 		}
 		fixture_history(fixture, 50);
 		wanted = model_hash(model, model->revision, model->compacted, true);
-		hash_job_begin(&job, fixture->links, model->revision, model->compacted, true);
+		hash_job_begin(&job, model->revision, model->compacted, true);
 		job.linked.living.most = 4 + most;
 		job.linked.window.most = most;
 		for (uint32_t steps = 0; status == RUSD_AGAIN; steps++)
@@ -512,7 +503,7 @@ test_writes_between_steps(void **state)
 			Snapshot snapshot = fixture_snapshot(fixture);
 			bool done;
 
-			status = hash_job_step(&job, &snapshot, 3);
+			status = hash_linked_step(&job, &snapshot, 3);
 			snapshot_unpin(&snapshot);
 			if (steps < 300)
 				fixture_history(fixture, 1);
@@ -521,7 +512,7 @@ test_writes_between_steps(void **state)
 		}
 		assert_int_equal(status, RUSD_OK);
 		assert_int_equal(job.crc, wanted);
-		hash_job_end(&job);
+		hash_linked_end(&job);
 		fixture_destroy(fixture);
 	}
 }
@@ -552,12 +543,12 @@ test_steps_among_clearings(void **state)
 		HashJob job;
 		Status status;
 
-		hash_job_begin(&job, fixture->links, compacted + 1, compacted, true);
-		while ((status = hash_job_step(&job, &snapshot, records)) == RUSD_AGAIN)
+		hash_job_begin(&job, compacted + 1, compacted, true);
+		while ((status = hash_linked_step(&job, &snapshot, records)) == RUSD_AGAIN)
 			continue;
 		assert_int_equal(status, RUSD_OK);
 		assert_int_equal(job.crc, make_hash(fixture, compacted + 1, true).value);
-		hash_job_end(&job);
+		hash_linked_end(&job);
 	}
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
@@ -624,7 +615,12 @@ main(void)
 		cmocka_unit_test(test_small_windows),
 		cmocka_unit_test(test_writes_between_steps),
 	};
-	int failed = fixture_run("hash", tests, lengthof(tests));
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(test_random_hashes),
+		cmocka_unit_test(test_several_walks),
+	};
+	int failed = cmocka_run_group_tests_name("hash", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("hash", with_compression, lengthof(with_compression));
 }

@@ -83,7 +83,7 @@ compact(Fixture *fixture, int64_t revision)
 	while (store_has_background(fixture->store))
 	{
 		assert_int_equal(store_background(fixture->store, UINT64_MAX), RUSD_OK);
-		if (fixture->links && random_below(fixture, 4) == 0)
+		if (random_below(fixture, 4) == 0)
 			check_copy(fixture);
 	}
 }
@@ -130,8 +130,12 @@ main(void)
 		cmocka_unit_test(test_random_copies),
 		cmocka_unit_test(test_deletion_before_others),
 	};
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(test_random_copies),
+	};
 
-	int failed = fixture_run("history", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("history", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("history", tests, lengthof(tests));
 }

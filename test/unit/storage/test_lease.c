@@ -225,7 +225,7 @@ revoke_many(bool clears)
 	assert_int_equal(revoke(fixture, 77), RUSD_OK);
 	(void) store_publish(fixture->store);
 	used -= store_root(fixture->store)->pages_free;
-	assert_in_range(told, used, clears ? UINT64_MAX : (fixture->links ? 7u : 6u) * used);
+	assert_in_range(told, used, clears ? UINT64_MAX : 7 * used);
 	assert_true(!clears || used < 50);
 	snapshot_unpin(&snapshot);
 
@@ -254,8 +254,7 @@ a_revoke_is_one_revision(void **state)
 {
 	(void) state;
 	revoke_many(false);
-	if (fixture_links_after == 0)
-		revoke_many(true);
+	revoke_many(true);
 }
 
 /*
@@ -320,5 +319,5 @@ main(void)
 		cmocka_unit_test(a_revoke_takes_what_the_store_has_become),
 	};
 
-	return fixture_run("lease", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("lease", tests, NULL, NULL);
 }

@@ -15,12 +15,6 @@
 #define KEY_BYTES_MAX 4200
 
 static void
-raise_level(Fixture *fixture, uint32_t level)
-{
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = level}, sizeof(EntryLevel));
-}
-
-static void
 grant(Fixture *fixture, int64_t id)
 {
 	EntryLeaseGrant body = {.id = id, .ttl = 3600, .granted = 3600};
@@ -56,7 +50,7 @@ has_table(Fixture *fixture, const char *table)
 /* ==== the upgrade ==== */
 
 static void
-the_model_holds_across_the_upgrade(void **state)
+the_model_holds_across_restarts(void **state)
 {
 	(void) state;
 	for (uint64_t round = 0; round < 6; round++)
@@ -65,7 +59,6 @@ the_model_holds_across_the_upgrade(void **state)
 
 		fixture->seed += round;
 		fixture_history(fixture, 150);
-		raise_level(fixture, LEVEL_DENSE);
 		for (int step = 0; step < 6; step++)
 		{
 			fixture_history(fixture, 60);
@@ -76,29 +69,27 @@ the_model_holds_across_the_upgrade(void **state)
 	}
 }
 
-/* Rollback depends on the first half. */
 static void
-a_lease_keeps_its_table_until_that_is_empty(void **state)
+a_stored_lease_keeps_its_table_until_that_is_empty(void **state)
 {
 	Fixture *fixture = fixture_create(1000, -1);
-	Snapshot snapshot;
-	TreeCell cell;
+	const Bytes all = {(const uint8_t *) "", 1};
+	int64_t lease = 0;
 
 	(void) state;
-	raise_level(fixture, LEVEL_DENSE - 1);
-	grant(fixture, 1);
-	apply_op(fixture, OP_PUT, bytes_of("a"), (Bytes){0}, 1);
-	snapshot = fixture_snapshot(fixture);
-	assert_int_equal(system_find(&snapshot, "lease", bytes_of("0000000000000001"), &cell), RUSD_OK);
-	assert_true(!cell.packed && cell.value_length == 24);
-	snapshot_unpin(&snapshot);
-	assert_false(has_table(fixture, "lease-block"));
+	for (size_t i = 0; i < fixture->model.count; i++)
+	{
+		const ModelVersion *version = &fixture->model.versions[i];
 
-	raise_level(fixture, LEVEL_DENSE);
-	apply_op(fixture, OP_PUT, bytes_of("b"), (Bytes){0}, 1);
+		if (version->lease != 0 &&
+			model_get(&fixture->model, version->key, INT64_MAX, 0) == version)
+			lease = version->lease;
+	}
+	assert_true(lease != 0 && has_table(fixture, "lease-key"));
+	apply_op(fixture, OP_PUT, bytes_of("b"), (Bytes){0}, lease);
 	assert_false(has_table(fixture, "lease-block"));
-	apply_op(fixture, OP_DELETE, bytes_of("a"), bytes_of("c"), 0);
-	apply_op(fixture, OP_PUT, bytes_of("b"), (Bytes){0}, 1);
+	apply_op(fixture, OP_DELETE, all, all, 0);
+	apply_op(fixture, OP_PUT, bytes_of("b"), (Bytes){0}, lease);
 	assert_true(has_table(fixture, "lease-block"));
 	assert_false(has_table(fixture, "lease-key"));
 	fixture_destroy(fixture);
@@ -122,20 +113,19 @@ static void
 records_have_the_documented_format(void **state)
 {
 	Fixture *fixture = fixture_create(1000, -1);
-	EntryLeaseRemaining left[] = {{.id = 5, .granted_at = 2, .remaining = 3},
-								  {.id = 7, .granted_at = 3, .remaining = 1 << 14}};
+	EntryLeaseRemaining left[] = {{.id = 5, .granted_at = 1, .remaining = 3},
+								  {.id = 7, .granted_at = 2, .remaining = 1 << 14}};
 	Snapshot snapshot;
 
 	(void) state;
-	raise_level(fixture, LEVEL_DENSE);
 	grant(fixture, 5);
 	grant(fixture, 7);
 	apply_op(fixture, OP_PUT, bytes_of("node/a/name"), (Bytes){0}, 5);
 	apply_op(fixture, OP_PUT, bytes_of("node/b/name"), (Bytes){0}, 7);
 	(void) fixture_entry(fixture, ENTRY_LEASE_REMAINING, left, sizeof(left));
 	snapshot = fixture_snapshot(fixture);
-	ASSERT_RECORD(&snapshot, "lease", "0000000000000005", "\x90\x1c\x83\0\2");
-	ASSERT_RECORD(&snapshot, "lease", "0000000000000007", "\x90\x1c\x80\x80\1\3");
+	ASSERT_RECORD(&snapshot, "lease", "0000000000000005", "\x90\x1c\x83\0\1");
+	ASSERT_RECORD(&snapshot, "lease", "0000000000000007", "\x90\x1c\x80\x80\1\2");
 	ASSERT_RECORD(&snapshot, "lease-block", "\0\0\0\0\0\0\0\1\0", "\2\4\0\3\10nod\2\3\5\3e/b/n");
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
@@ -357,8 +347,6 @@ random_changes_of_similar_keys(void **state)
 	fill_pool(world);
 	for (uint32_t step = 0; step < 60; step++)
 	{
-		for (size_t s = 0; step == 2 && s < lengthof(world->stores); s++)
-			raise_level(world->stores[s], LEVEL_DENSE);
 		put_run(world);
 		delete_some(world);
 		if (step % 16 == 15)
@@ -388,7 +376,6 @@ revocation_refuses_a_key_without_the_lease(void **state)
 	{
 		Fixture *fixture = fixture_create(1000, -1);
 
-		raise_level(fixture, LEVEL_DENSE);
 		grant(fixture, 1);
 		apply_op(fixture, OP_PUT, bytes_of(keys[i]), (Bytes){0}, 1);
 		import_key(fixture, bytes_of(keys[i]));
@@ -433,7 +420,6 @@ bytes_per_key(Shape shape)
 	int64_t lease = 0;
 	uint64_t bytes;
 
-	raise_level(fixture, LEVEL_DENSE);
 	memset(key, 'k', sizeof(key));
 	for (int32_t i = 0; i < SHAPE_KEYS; i++)
 	{
@@ -487,7 +473,6 @@ interleaved_leases_fill_their_blocks(void **state)
 		int32_t order = variant % 2 == 0 ? 1 : -1;
 		int64_t busy = 1 + variant / 2;
 
-		raise_level(fixture, LEVEL_DENSE);
 		grant(fixture, 1);
 		grant(fixture, 2);
 		for (int32_t i = 0; i < SHAPE_KEYS; i++)
@@ -506,15 +491,18 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_model_holds_across_the_upgrade),
-		cmocka_unit_test(a_lease_keeps_its_table_until_that_is_empty),
+		cmocka_unit_test(the_model_holds_across_restarts),
 		cmocka_unit_test(records_have_the_documented_format),
 		cmocka_unit_test(random_changes_of_similar_keys),
 		cmocka_unit_test(revocation_refuses_a_key_without_the_lease),
 		cmocka_unit_test(leases_take_no_more_than_etcd_has_to_spare),
 		cmocka_unit_test(interleaved_leases_fill_their_blocks),
 	};
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(a_stored_lease_keeps_its_table_until_that_is_empty),
+		cmocka_unit_test(the_model_holds_across_restarts),
+	};
+	int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
-	fixture_links_after = 0;
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return failed + fixture_run_stored(from_stored, lengthof(from_stored), "fixed mixed");
 }

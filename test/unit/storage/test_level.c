@@ -39,7 +39,7 @@ it_never_falls(void **state)
 
 /*
  * Before a root with a new level is published, the file RUSD_VERSION gets that level.  Raft must not use it
- * earlier.  Only linked versions need it at once: the next entry reads them.
+ * earlier.
  */
 static void
 others_learn_it_with_the_next_root(void **state)
@@ -48,38 +48,10 @@ others_learn_it_with_the_next_root(void **state)
 	const _Atomic uint32_t *told = &fixture->shm->root->level;
 
 	(void) state;
-	set_level(fixture, LEVEL_LINKED - 1);
+	set_level(fixture, LEVEL_OLDEST);
 	assert_int_equal(atomic_load(told), 1);
 	(void) store_publish(fixture->store);
-	assert_int_equal(atomic_load(told), LEVEL_LINKED - 1);
-	set_level(fixture, LEVEL_LINKED);
-	assert_int_equal(atomic_load(told), LEVEL_LINKED);
-	fixture_destroy(fixture);
-}
-
-/*
- * A program that does not know LEVEL_LINKED may apply the entry, if it is put back right after the new one was
- * killed.  It stores the level alone, and goes on as before.
- */
-static void
-an_older_program_may_store_it(void **state)
-{
-	static const uint32_t level = LEVEL_LINKED;
-	Fixture *fixture = fixture_create(1000, -1);
-
-	(void) state;
-	(void) fixture_put(fixture, "key", "1");
-	assert_int_equal(system_put(fixture->store, "level", (Bytes){0},
-								(Bytes){(const uint8_t *) &level, sizeof(level)}),
-					 RUSD_OK);
-	(void) fixture_put(fixture, "key", "2");
-	fixture_restart(fixture);
-	fixture->links = true;
-	(void) fixture_put(fixture, "key", "3");
-	(void) fixture_put(fixture, "key", "4");
-	(void) fixture_compact(fixture, fixture->model.revision - 1, false);
-	fixture_finish_background(fixture);
-	fixture_check(fixture);
+	assert_int_equal(atomic_load(told), LEVEL_OLDEST);
 	fixture_destroy(fixture);
 }
 
@@ -167,7 +139,7 @@ kinds_have_their_level(void **state)
 	assert_int_equal(entry_level(ENTRY_FOLLOW), 4);
 	assert_int_equal(entry_level(ENTRY_FULL), 7);
 	assert_int_equal(entry_level(ENTRY_BUDGET), 10);
-	assert_int_equal(entry_level(ENTRY_HISTORY), LEVEL_HISTORY);
+	assert_int_equal(entry_level(ENTRY_HISTORY), 12);
 	assert_int_equal(entry_level(0), UINT32_MAX);
 	assert_int_equal(entry_level(ENTRY_KIND_END), UINT32_MAX);
 }
@@ -178,7 +150,6 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_never_falls),
 		cmocka_unit_test(others_learn_it_with_the_next_root),
-		cmocka_unit_test(an_older_program_may_store_it),
 		cmocka_unit_test(times_go_with_their_revisions),
 		cmocka_unit_test(history_entries_set_the_identity),
 		cmocka_unit_test(kinds_have_their_level),

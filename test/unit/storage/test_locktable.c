@@ -296,6 +296,5 @@ main(void)
 		cmocka_unit_test(test_garbage_in_bitmaps),
 	};
 
-	fixture_links_after = 0;
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -277,111 +277,42 @@ a_crash_around_a_full_disk_loses_nothing(void **state)
 	}
 }
 
-/* A store of level 1 gets so many entries, and then the newest level.  Two compactions follow, among more entries. */
-#define UNLINKED_ENTRIES 260
-#define CHANGING_ENTRIES 24
-
-static Status
-append_next(Node *node)
-{
-	uint64_t index = node->index;
-
-	if (index == UNLINKED_ENTRIES)
-		return raise_level(node, RUSD_LEVEL);
-	/* The first compaction lies below the revision at which the level rose, and the second one above. */
-	if (index == UNLINKED_ENTRIES + 4)
-		return compact(node, UNLINKED_ENTRIES / 2);
-	if (index == UNLINKED_ENTRIES + 16)
-		return compact(node, UNLINKED_ENTRIES + 8);
-	if (index > 60 && index % 7 == 0)
-		return delete_key(node, index % 60);
-	return put_many(node, index, index + 1, 0);
-}
-
-/* One checkpoint follows the other, so that some have half a removal.  Sets *flushed to the last entry that must stay. */
-static Status
-change_over(Node *node, uint64_t *flushed)
-{
-	Status status = RUSD_OK;
-	RootState root = {.applied_index = 0};
-
-	while (status == RUSD_OK && (root.applied_index < UNLINKED_ENTRIES + CHANGING_ENTRIES ||
-								 root.compaction_done < root.compacted))
-	{
-		bool did = false;
-
-		for (int i = 0; i < 4 && node->index < UNLINKED_ENTRIES + CHANGING_ENTRIES; i++)
-			if (status == RUSD_OK)
-				status = append_next(node);
-		commit_soon(node);
-		atomic_fetch_add(&node->shm->requests->checkpoint_wanted, 1);
-		node->now_ns += SECOND / 10;
-		if (status == RUSD_OK)
-			status = node_turn(node, &did);
-		while (status == RUSD_OK)
-			status = checkpointer_step(node->checkpointer);
-		status = status == RUSD_AGAIN ? RUSD_OK : status;
-		shm_root_read(node->shm, &root);
-		*flushed = root.applied_index;
-	}
-	return status == RUSD_OK ? checkpoint(node) : status;
-}
-
 static uint32_t
-count_cells(Node *node)
+version_of(Node *node)
 {
-	Snapshot snapshot;
-	TreeCursor cursor;
-	uint32_t count = 0;
+	uint32_t version;
 
-	assert_int_equal(snapshot_pin(&node->reader, &snapshot), RUSD_OK);
-	for (Status status = tree_seek(&cursor, &node->reader, snapshot.root.keys, &(TreeKey){.hi = 0});
-		 status == RUSD_OK; status = tree_next(&cursor))
-		count++;
-	snapshot_unpin(&snapshot);
-	return count;
+	assert_int_equal(version_file_read(node->fs, &version), RUSD_OK);
+	return version;
 }
 
+/* Applies some puts at level 1, as a member does that replays the Raft log from its beginning. */
 static void
-a_crash_in_the_change_over_loses_nothing(void **state)
+begin_with_early_keys(Node *node, SimDisk *disk)
+{
+	assert_int_equal(node_begin(node, disk, 1), RUSD_OK);
+	assert_int_equal(put_many(node, 0, 10, 0), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	assert_int_equal(version_of(node), LEVEL_OLDEST);
+}
+
+/* The previous release would misread a checkpoint whose level does not match its layout. */
+static void
+only_a_checkpoint_of_an_old_level_ends_the_rollback(void **state)
 {
 	Pair *pair = *state;
-	Node *node = &pair->source;
-	bool met_half = false;
-	bool finished = false;
-	uint32_t unlinked;
-	uint64_t flushed;
 
-	assert_int_equal(node_begin(node, pair->disks[0], 1), RUSD_OK);
-	while (node->index < UNLINKED_ENTRIES)
-		assert_int_equal(append_next(node), RUSD_OK);
-	assert_int_equal(commit(node), RUSD_OK);
-	assert_int_equal(checkpoint(node), RUSD_OK);
-	unlinked = count_cells(node);
-	node_stop(node);
-	sim_disk_kill(pair->disks[0]);
-	sim_disk_destroy(pair->disks[1]);
-	pair->disks[1] = sim_disk_copy(pair->disks[0], 1);
-	assert_int_equal(node_begin(&pair->target, pair->disks[1], 1), RUSD_OK);
-	assert_int_equal(change_over(&pair->target, &flushed), RUSD_OK);
-	for (uint64_t calls = 0; !finished; calls++)
-	{
-		SimDisk *disk = sim_disk_copy(pair->disks[0], calls + 1);
+	begin_with_early_keys(&pair->source, pair->disks[0]);
+	assert_int_equal(raise_level(&pair->source, LEVEL_OLDEST), RUSD_OK);
+	assert_int_equal(commit(&pair->source), RUSD_OK);
+	restart(&pair->source, 1);
+	assert_int_equal(commit(&pair->source), RUSD_OK);
+	assert_int_equal(checkpoint(&pair->source), RUSD_OK);
+	assert_int_equal(version_of(&pair->source), LEVEL_OLDEST);
 
-		assert_true(calls < 2000);
-		assert_int_equal(node_begin(node, disk, 1), RUSD_OK);
-		disk->power_left = calls;
-		finished = change_over(node, &flushed) == RUSD_OK;
-		assert_true(finished || disk->is_cut);
-		restart(node, 1);
-		met_half |= count_cells(node) < unlinked && count_cells(node) > count_cells(&pair->target);
-		assert_true(node->index >= flushed);
-		assert_int_equal(change_over(node, &flushed), RUSD_OK);
-		assert_same_state(node, &pair->target);
-		node_stop(node);
-		sim_disk_destroy(disk);
-	}
-	assert_true(met_half);
+	begin_with_early_keys(&pair->target, pair->disks[1]);
+	assert_int_equal(checkpoint(&pair->target), RUSD_OK);
+	assert_int_equal(version_of(&pair->target), RUSD_LEVEL);
 }
 
 int
@@ -398,8 +329,8 @@ main(void)
 										pair_tear_down),
 	};
 	const struct CMUnitTest from_level_1[] = {
-		cmocka_unit_test_setup_teardown(a_crash_in_the_change_over_loses_nothing, pair_set_up,
-										pair_tear_down),
+		cmocka_unit_test_setup_teardown(only_a_checkpoint_of_an_old_level_ends_the_rollback,
+										pair_set_up, pair_tear_down),
 	};
 	int failed;
 

@@ -1,6 +1,6 @@
 /*
  * test_packed.c
- *	  LEVEL_PACKED and long keys: space per put, stored bytes, and stores that mix layouts.
+ *	  Packed cells and long keys: space per put, and stored bytes.
  *
  * test/unit/storage/test_packed.c
  */
@@ -23,14 +23,6 @@ typedef enum Workload
 	WORKLOADS
 } Workload;
 
-static Fixture *
-create_packed_after(uint64_t entries)
-{
-	fixture_links_after = 0;
-	fixture_packs_after = entries;
-	return fixture_create(20000, -1);
-}
-
 /* bbolt fills 4 KiB pages to 90%, with at least two records.  Branch pages add 1%. */
 static uint64_t
 etcd_bytes(uint64_t puts, size_t key_length, size_t value_length)
@@ -45,7 +37,7 @@ static uint64_t
 stored_bytes(Workload workload, uint32_t puts, int key_length, size_t value_length)
 {
 	static const uint8_t value[8192];
-	Fixture *fixture = create_packed_after(0);
+	Fixture *fixture = fixture_create(20000, -1);
 	Store *store = fixture->store;
 	Snapshot snapshot;
 	uint64_t pages;
@@ -111,7 +103,7 @@ assert_cell(Fixture *fixture, TreeRoot root, uint32_t position, const char *byte
 static void
 cells_have_the_documented_bytes(void **state)
 {
-	Fixture *fixture = create_packed_after(0);
+	Fixture *fixture = fixture_create(20000, -1);
 
 	(void) state;
 	(void) fixture_grant(fixture, 3);
@@ -129,34 +121,9 @@ cells_have_the_documented_bytes(void **state)
 	fixture_destroy(fixture);
 }
 
-/* Rollback depends on this. */
-static void
-nothing_is_packed_below_the_level(void **state)
-{
-	Fixture *fixture = create_packed_after(UINT64_MAX);
-	Store *store = fixture->store;
-	const TreeWriter *trees[] = {&store->keys, &store->revisions, &store->system};
-	EntryLevel level = {.level = LEVEL_PACKED - 1};
-
-	(void) state;
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &level, sizeof(level));
-	fixture_history(fixture, 300);
-	for (size_t i = 0; i < lengthof(trees); i++)
-	{
-		TreeCursor cursor;
-		Status status = tree_seek(&cursor, &store->access, trees[i]->root, &(TreeKey){0});
-
-		assert_int_equal(status, RUSD_OK);
-		for (; status == RUSD_OK; status = tree_next(&cursor))
-			assert_false(cursor.cell.packed);
-		assert_int_equal(status, RUSD_END);
-	}
-	fixture_destroy(fixture);
-}
-
 /* Any cell, with any key, fits into a record when it is replaced. */
 static void
-values_at_the_inline_limits_survive_the_upgrade(void **state)
+values_at_the_inline_limits_move_to_the_history(void **state)
 {
 	static const size_t keys[] = {1, TREE_KEY_INLINE_MAX, TREE_KEY_INLINE_MAX + 1};
 	static uint8_t bytes[LEAF_CELL_MAX];
@@ -166,7 +133,7 @@ values_at_the_inline_limits_survive_the_upgrade(void **state)
 		bytes[i] = (uint8_t) (i % 251 + 1);
 	for (size_t k = 0; k < lengthof(keys); k++)
 	{
-		Fixture *fixture = create_packed_after(128);
+		Fixture *fixture = fixture_create(20000, -1);
 		size_t in_cell = keys[k] > TREE_KEY_INLINE_MAX ? TREE_LONG_KEY_PREFIX : keys[k];
 
 		for (size_t i = 0; i < 512; i++)
@@ -182,17 +149,16 @@ values_at_the_inline_limits_survive_the_upgrade(void **state)
 	}
 }
 
-/* Leaves shift cells of all sizes and layouts, while old roots and page bounds stay valid. */
+/* Leaves shift cells of all sizes, while old roots and page bounds stay valid. */
 static void
 shifts_keep_the_model_and_the_page_bound(void **state)
 {
 	static const uint8_t value[3000];
-	Fixture *fixture = create_packed_after(600);
+	Fixture *fixture = fixture_create(20000, -1);
 	Store *store = fixture->store;
 	Snapshot old = fixture_snapshot(fixture);
 
 	(void) state;
-	fixture_links_after = 300;
 	for (uint32_t i = 1; i <= 2400; i++)
 	{
 		unsigned number = (unsigned) random_below(fixture, 1000);
@@ -225,13 +191,6 @@ shifts_keep_the_model_and_the_page_bound(void **state)
 	fixture_destroy(fixture);
 }
 
-static void
-raise_level(Fixture *fixture, uint32_t level)
-{
-	(void) fixture_entry(fixture, ENTRY_LEVEL, &(EntryLevel){.level = level}, sizeof(EntryLevel));
-	assert_int_equal(fixture->store->level, level);
-}
-
 static Bytes
 incompressible(Fixture *fixture, size_t length)
 {
@@ -244,12 +203,11 @@ incompressible(Fixture *fixture, size_t length)
 }
 
 static uint64_t
-compacted_bytes(uint32_t level, uint32_t puts, size_t key_length, size_t value_length)
+compacted_bytes(uint32_t puts, size_t key_length, size_t value_length)
 {
-	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Fixture *fixture = fixture_create(20000, -1);
 	uint64_t pages;
 
-	raise_level(fixture, level);
 	for (uint32_t i = 0; i < puts; i++)
 		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT,
 											 .key = incompressible(fixture, key_length),
@@ -276,11 +234,9 @@ long_keys_fit_nine_tenths_as_often_as_in_etcd(void **state)
 		size_t value = shapes[i][1];
 		uint32_t puts = (uint32_t) Min(8000000 / (key + value), 800);
 
-		assert_in_range(compacted_bytes(LEVEL_DENSE, puts, key, value),
-						puts * (key + value) * 9 / 10, etcd_bytes(puts, key, value) * 10 / 9);
+		assert_in_range(compacted_bytes(puts, key, value), puts * (key + value) * 9 / 10,
+						etcd_bytes(puts, key, value) * 10 / 9);
 	}
-	/* Below the level, each key still has its half page. */
-	assert_true(compacted_bytes(LEVEL_DENSE - 1, 100, 1100, 16) > 90 * HALF_BYTES);
 }
 
 static Bytes
@@ -311,10 +267,9 @@ long_shared_prefixes_take_little_more_than_in_etcd(void **state)
 	(void) state;
 	for (size_t i = 0; i < lengthof(lengths); i++)
 	{
-		Fixture *fixture = create_packed_after(UINT64_MAX);
+		Fixture *fixture = fixture_create(20000, -1);
 		uint64_t etcd = etcd_bytes(puts, (size_t) lengths[i], 16);
 
-		raise_level(fixture, LEVEL_DENSE);
 		for (uint32_t key = 0; key < puts; key++)
 			(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT,
 												 .key = padded_key(key, lengths[i]),
@@ -330,11 +285,10 @@ long_shared_prefixes_take_little_more_than_in_etcd(void **state)
 static void
 half_empty_leaves_merge(void **state)
 {
-	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Fixture *fixture = fixture_create(20000, -1);
 	Bytes keys[2000];
 
 	(void) state;
-	raise_level(fixture, LEVEL_DENSE);
 	for (size_t i = 0; i < lengthof(keys); i++)
 	{
 		keys[i] = incompressible(fixture, 1100);
@@ -349,11 +303,11 @@ half_empty_leaves_merge(void **state)
 	fixture_destroy(fixture);
 }
 
-/* Rollback and the bound on a tree's depth depend on this. */
+/* The bound on a tree's depth depends on this. */
 static void
-long_prefixes_need_the_level_and_a_shallow_tree(void **state)
+long_prefixes_need_a_shallow_tree(void **state)
 {
-	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Fixture *fixture = fixture_create(20000, -1);
 	Store *store = fixture->store;
 	TreeWriter *keys = &store->keys;
 	const TreeRoot *history = &store->revisions.root;
@@ -361,17 +315,12 @@ long_prefixes_need_the_level_and_a_shallow_tree(void **state)
 	TreePage *root;
 
 	(void) state;
-	raise_level(fixture, LEVEL_DENSE - 1);
 	for (uint32_t key = 0; key < 3; key++)
 	{
-		assert_false(separator_stays_inline(keys, TREE_KEY_INLINE_MAX + 1));
-		if (key == 2)
-			raise_level(fixture, LEVEL_DENSE);
 		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT, .key = padded_key(key, 606)});
 	}
 	assert_int_equal(tree_page(&fixture->applier, history->page, history->birth, &page), RUSD_OK);
 	assert_true(tree_page_is_sane(&page->header));
-	assert_memory_equal(page_cell(page, 0), "\x4c\xff", 2);
 	assert_memory_equal(page_cell(page, 1), "\x4c\0\x58\2\6", 5);
 
 	assert_int_equal(tree_page(&fixture->applier, keys->root.page, keys->root.birth, &page),
@@ -388,14 +337,13 @@ long_prefixes_need_the_level_and_a_shallow_tree(void **state)
 
 /* The lengths straddle the limits of a cell, both for a whole key and for what a chain leaves over. */
 static void
-long_keys_keep_the_model_and_the_page_bound_across_levels(void **state)
+long_keys_keep_the_model_and_the_page_bound(void **state)
 {
 	static const size_t lengths[] = {1000, 1800, 2560, 4250, 6600, 8350, 10700};
 	static uint8_t key[11000];
-	Fixture *fixture = create_packed_after(UINT64_MAX);
+	Fixture *fixture = fixture_create(20000, -1);
 
 	(void) state;
-	raise_level(fixture, LEVEL_PACKED - 1);
 	(void) store_publish(fixture->store);
 	for (uint32_t i = 1; i <= 2000; i++)
 	{
@@ -422,8 +370,6 @@ long_keys_keep_the_model_and_the_page_bound_across_levels(void **state)
 		fixture_check_reads(fixture, fixture->model.revision - 50);
 		(void) fixture_compact(fixture, fixture->model.revision - 100, true);
 		fixture_finish_background(fixture);
-		if (i <= 500)
-			raise_level(fixture, i == 250 ? LEVEL_DENSE - 1 : LEVEL_DENSE);
 		(void) store_publish(fixture->store);
 	}
 	fixture_check(fixture);
@@ -440,7 +386,7 @@ short_keys_do_not_split_a_leaf_between_long_ones(void **state)
 	memset(key, 'm', sizeof(key));
 	for (const char *side = "az"; *side != 0; side++)
 	{
-		Fixture *fixture = create_packed_after(0);
+		Fixture *fixture = fixture_create(20000, -1);
 
 		for (uint32_t i = 0; i < 60; i++)
 		{
@@ -493,7 +439,7 @@ decode_leaf(const TreePage *leaf)
 static void
 corrupt_cells_are_rejected_or_stay_within_the_page(void **state)
 {
-	Fixture *fixture = create_packed_after(3);
+	Fixture *fixture = fixture_create(20000, -1);
 	const TreeRoot *root = &fixture->store->revisions.root;
 	TreePage *copy = malloc(PAGE_BYTES);
 	const TreePage *leaf;
@@ -502,8 +448,6 @@ corrupt_cells_are_rejected_or_stay_within_the_page(void **state)
 	(void) state;
 	for (uint32_t i = 0; i < 8; i++)
 	{
-		if (i == 4)
-			raise_level(fixture, LEVEL_DENSE);
 		(void) fixture_op(fixture, &(TestOp){.kind = OP_PUT, .key = padded_key(i, 300)});
 	}
 	for (uint32_t i = 0; i < 40; i++)
@@ -537,14 +481,13 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(puts_take_no_more_space_than_in_etcd),
 		cmocka_unit_test(cells_have_the_documented_bytes),
-		cmocka_unit_test(nothing_is_packed_below_the_level),
-		cmocka_unit_test(values_at_the_inline_limits_survive_the_upgrade),
+		cmocka_unit_test(values_at_the_inline_limits_move_to_the_history),
 		cmocka_unit_test(shifts_keep_the_model_and_the_page_bound),
 		cmocka_unit_test(long_keys_fit_nine_tenths_as_often_as_in_etcd),
 		cmocka_unit_test(long_shared_prefixes_take_little_more_than_in_etcd),
 		cmocka_unit_test(half_empty_leaves_merge),
-		cmocka_unit_test(long_prefixes_need_the_level_and_a_shallow_tree),
-		cmocka_unit_test(long_keys_keep_the_model_and_the_page_bound_across_levels),
+		cmocka_unit_test(long_prefixes_need_a_shallow_tree),
+		cmocka_unit_test(long_keys_keep_the_model_and_the_page_bound),
 		cmocka_unit_test(short_keys_do_not_split_a_leaf_between_long_ones),
 		cmocka_unit_test(corrupt_cells_are_rejected_or_stay_within_the_page),
 	};

@@ -16,7 +16,7 @@
 #include "base/ipc/marks.h"
 
 #define KEYS 1000
-#define LONG_VALUE 12000 /* two pages; at the newest level the first one is a half */
+#define LONG_VALUE 12000 /* two pages, of which the first is a half */
 
 /* A node that has just started, so that its pages are only on the disk. */
 typedef struct Cold

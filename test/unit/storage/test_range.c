@@ -674,7 +674,7 @@ check_next_versions(Fixture *fixture, bool last)
 	snapshot_unpin(&snapshot);
 }
 
-/* Where versions are linked, those that are compacted are passed by even before they are removed. */
+/* Compacted versions are passed by even before they are removed. */
 static void
 test_next_versions(void **state)
 {
@@ -684,7 +684,7 @@ test_next_versions(void **state)
 	fixture_history(fixture, 1000);
 	check_next_versions(fixture, false);
 	(void) fixture_compact(fixture, fixture->model.revision, false);
-	check_next_versions(fixture, fixture->links);
+	check_next_versions(fixture, true);
 	fixture_destroy(fixture);
 }
 
@@ -697,8 +697,12 @@ main(void)
 		cmocka_unit_test(test_ended),         cmocka_unit_test(test_sort_passes),
 		cmocka_unit_test(test_next_versions), cmocka_unit_test(test_counts_at_earlier_views),
 	};
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(test_random_ranges),
+	};
 
-	int failed = fixture_run("range", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("range", tests, NULL, NULL);
 
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + fixture_run_compressed("range", tests, lengthof(tests));
 }

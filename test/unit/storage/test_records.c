@@ -141,11 +141,10 @@ check_record(Run *run, const TreeCell *cell)
 }
 
 static void
-count_page(void *arg, uint64_t page, uint64_t birth)
+count_halves(void *arg, uint64_t page, uint64_t birth)
 {
-	(void) page;
 	(void) birth;
-	++*(uint64_t *) arg;
+	*(uint64_t *) arg += page_length(page) / HALF_BYTES;
 }
 
 /* All records from `first` on are there, at most a page full of older ones, and no page is lost. */
@@ -153,17 +152,17 @@ static void
 check_all(Run *run, uint32_t first)
 {
 	TreeWriter *trees[] = {&run->newest, &run->records};
-	uint64_t pages = 0;
+	uint64_t halves = 0;
 	uint64_t next = 0;
 	TreeCursor cursor;
 	char message[200] = "";
 	Status status;
 
 	for (size_t i = 0; i < lengthof(trees); i++)
-		if (tree_check(&trees[i]->access, trees[i]->root, trees[i]->weigh, count_page, &pages,
+		if (tree_check(&trees[i]->access, trees[i]->root, trees[i]->weigh, count_halves, &halves,
 					   message, sizeof(message)) != RUSD_OK)
 			fail_msg("%s", message);
-	assert_int_equal(pages, space_pages_used(run->space));
+	assert_int_equal((halves + 1) / 2, space_pages_used(run->space));
 	status = tree_seek(&cursor, &run->records.access, run->records.root, &(TreeKey){.hi = 0});
 	for (; status == RUSD_OK; status = tree_next(&cursor))
 	{
@@ -226,7 +225,6 @@ replaced_values_are_records_until_they_are_cut_off(void **state)
 	while (run->count < CHANGES)
 	{
 		run->newest.packs = run->records.packs = run->count > CHANGES / 2;
-		run->newest.inlines_keys = run->records.inlines_keys = run->count > CHANGES * 3 / 4;
 		change_one(run);
 		if (random_below(&run->random, 20) == 0)
 			publish(run);

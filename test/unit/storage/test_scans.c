@@ -540,9 +540,13 @@ main(void)
 		cmocka_unit_test(spare_memory_saves_sorting_passes),
 		cmocka_unit_test(full_reads_do_not_search_for_replaced_versions),
 	};
-	int failed = fixture_run("scans", results, lengthof(results));
+	const struct CMUnitTest from_stored[] = {
+		cmocka_unit_test(cached_counts_match_the_model),
+		cmocka_unit_test(bookmarked_pages_match_walked_pages),
+	};
+	int failed = cmocka_run_group_tests_name("scans", results, NULL, NULL);
 
-	fixture_links_after = fixture_packs_after = 0;
 	clear_keys_min = 2; /* fixture_op() has left an arbitrary value */
+	failed += fixture_run_stored(from_stored, lengthof(from_stored), "unlinked fixed mixed");
 	return failed + cmocka_run_group_tests(work, NULL, NULL);
 }

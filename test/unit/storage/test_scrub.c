@@ -187,7 +187,7 @@ set_up(void **state)
 	pair->disks[1]->ops.uncached = &disk_ops;
 	assert_int_equal(version_file_write(&pair->disks[1]->ops, RUSD_LEVEL), RUSD_OK);
 	assert_int_equal(node_begin(node, pair->disks[1], 1), RUSD_OK);
-	for (uint64_t i = 0; i < 40; i++)
+	for (uint64_t i = 0; i < 52; i++)
 		assert_int_equal(put(node, i, i, i % 4 == 0 ? 7000 : 600), RUSD_OK);
 	assert_int_equal(commit(node), RUSD_OK);
 	assert_int_equal(checkpoint(node), RUSD_OK);

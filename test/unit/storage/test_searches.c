@@ -69,7 +69,7 @@ a_get_is_one_search(void **state)
 			range_get(&snapshot, model->versions[i].key, model->versions[i].main + 1, 0, &item),
 			RUSD_OK);
 		assert_int_equal(item.mod_revision, model->versions[i].main);
-		if (!fixture->links || i >= model->count - KEYS)
+		if (i >= model->count - KEYS)
 			assert_int_equal(searches, 1);
 	}
 	snapshot_unpin(&snapshot);
@@ -87,8 +87,6 @@ an_event_of_a_hot_key_takes_a_search_per_digit(void **state)
 	Status status;
 
 	(void) state;
-	if (fixture_packs_after != 0)
-		return;
 	fixture = fixture_create(4000, -1);
 	for (uint32_t i = 0; i < 6000; i++)
 	{
@@ -137,57 +135,29 @@ a_page_of_the_past_searches_only_for_its_keys(void **state)
 	assert_int_equal(range_measure(reader, &count, &bytes, &more), RUSD_OK);
 	assert_int_equal(count, 300);
 	/* The hundred keys that are younger may have had an earlier life. */
-	if (fixture_links_after == 0)
-		assert_in_range(searches, 1, 250);
+	assert_in_range(searches, 1, 250);
 	range_close(reader);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
 }
 
 static uint32_t
-hash_in_steps(const Snapshot *snapshot, bool is_linked, uint32_t records, uint32_t *of_keys)
+hash_in_steps(const Snapshot *snapshot, uint32_t records, uint32_t *of_keys)
 {
 	HashJob job;
 	uint32_t count = 0;
 	Status status = RUSD_AGAIN;
 
-	hash_job_begin(&job, is_linked, snapshot->root.revision, snapshot->root.compacted, true);
+	hash_job_begin(&job, snapshot->root.revision, snapshot->root.compacted, true);
 	*of_keys = 0;
 	for (; status == RUSD_AGAIN; count++)
 	{
-		*of_keys += is_linked && job.linked.stage == HASH_LIVING;
-		status = hash_job_step(&job, snapshot, records);
+		*of_keys += job.linked.stage == HASH_LIVING;
+		status = hash_linked_step(&job, snapshot, records);
 	}
 	assert_int_equal(status, RUSD_OK);
-	hash_job_end(&job);
+	hash_linked_end(&job);
 	return count;
-}
-
-/* The applier hashes each compaction, so this is time that clients lack. */
-static void
-a_hash_searches_once_for_a_version(void **state)
-{
-	Fixture *fixture = fixture_create(4000, -1);
-	int64_t compacted[2] = {-1, KEYS * ROUNDS / 2};
-
-	(void) state;
-	put_keys(fixture, KEYS, ROUNDS);
-	for (size_t i = 0; i < lengthof(compacted); i++)
-	{
-		Snapshot snapshot;
-		uint32_t of_keys;
-		uint32_t count;
-
-		if (compacted[i] > 0)
-			(void) fixture_compact(fixture, compacted[i], false);
-		snapshot = fixture_snapshot(fixture);
-		searches = 0;
-		count = hash_in_steps(&snapshot, fixture->links, 100, &of_keys);
-		if (!fixture->links)
-			assert_int_equal(searches, count + fixture->model.count);
-		snapshot_unpin(&snapshot);
-	}
-	fixture_destroy(fixture);
 }
 
 /* A step that looks at more keys than it was told to would hold up the applier. */
@@ -203,8 +173,8 @@ a_hash_of_old_versions_keeps_to_its_steps(void **state)
 	(void) fixture_compact(fixture, fixture->model.revision, false);
 	fixture_finish_background(fixture);
 	snapshot = fixture_snapshot(fixture);
-	(void) hash_in_steps(&snapshot, fixture->links, 10, &of_keys);
-	assert_in_range(of_keys, fixture->links ? 30 : 0, fixture->links ? 32 : 0);
+	(void) hash_in_steps(&snapshot, 10, &of_keys);
+	assert_in_range(of_keys, 30, 32);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
 }
@@ -222,7 +192,7 @@ many_changes_of_one_revision_are_read_once(void **state)
 	(void) fixture_delete(fixture, "key", "kez");
 	snapshot = fixture_snapshot(fixture);
 	steps = 0;
-	(void) hash_in_steps(&snapshot, fixture->links, 10, &of_keys);
+	(void) hash_in_steps(&snapshot, 10, &of_keys);
 	assert_in_range(steps, 1100, 1300);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
@@ -235,10 +205,9 @@ main(void)
 		cmocka_unit_test(a_get_is_one_search),
 		cmocka_unit_test(an_event_of_a_hot_key_takes_a_search_per_digit),
 		cmocka_unit_test(a_page_of_the_past_searches_only_for_its_keys),
-		cmocka_unit_test(a_hash_searches_once_for_a_version),
 		cmocka_unit_test(a_hash_of_old_versions_keeps_to_its_steps),
 		cmocka_unit_test(many_changes_of_one_revision_are_read_once),
 	};
 
-	return fixture_run("searches", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("searches", tests, NULL, NULL);
 }

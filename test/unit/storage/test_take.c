@@ -107,19 +107,18 @@ delete_some(Run *run, uint32_t count)
 }
 
 static void
-count_page(void *arg, uint64_t page, uint64_t birth)
+count_halves(void *arg, uint64_t page, uint64_t birth)
 {
-	(void) page;
 	(void) birth;
-	++*(uint64_t *) arg;
+	*(uint64_t *) arg += page_length(page) / HALF_BYTES;
 }
 
 static void
-check_tree(Run *run, const Model *model, TreeRoot root, uint64_t *pages)
+check_tree(Run *run, const Model *model, TreeRoot root, uint64_t *halves)
 {
 	char message[200] = "";
 
-	if (tree_check(&run->writer.access, root, pages_weigh, count_page, pages, message,
+	if (tree_check(&run->writer.access, root, pages_weigh, count_halves, halves, message,
 				   sizeof(message)) != RUSD_OK)
 		fail_msg("%s", message);
 	model_check_tree(model, &run->writer.access, root);
@@ -171,7 +170,7 @@ take_one(Run *run)
 	TreeWriter other = run->writer;
 	size_t low = 0;
 	size_t high = run->model.count;
-	uint64_t pages = 0;
+	uint64_t halves = 0;
 	bool has_end = random_below(&run->random, 4) != 0;
 	bool done = false;
 	bool equal;
@@ -187,17 +186,17 @@ take_one(Run *run)
 	assert_int_equal(tree_detach_range(&run->writer, &from, has_end ? &to : NULL, &other.root),
 					 RUSD_OK);
 	model_take(&run->model, low, high, &taken);
-	check_tree(run, &run->model, run->writer.root, &pages);
-	check_tree(run, &taken, other.root, &pages);
+	check_tree(run, &run->model, run->writer.root, &halves);
+	check_tree(run, &taken, other.root, &halves);
 	check_numbers(run, &taken, other.root);
-	assert_int_equal(pages, space_pages_used(run->space));
+	assert_int_equal((halves + 1) / 2, space_pages_used(run->space));
 	if (random_below(&run->random, 2) == 0)
 		publish(run);
 	while (other.root.page != PAGE_NONE)
 		assert_int_equal(tree_cut(&other, &other.access, NULL, true, &done), RUSD_OK);
-	pages = 0;
-	check_tree(run, &run->model, run->writer.root, &pages);
-	assert_int_equal(pages, space_pages_used(run->space));
+	halves = 0;
+	check_tree(run, &run->model, run->writer.root, &halves);
+	assert_int_equal((halves + 1) / 2, space_pages_used(run->space));
 	model_free(&taken);
 }
 

@@ -425,7 +425,7 @@ a_broken_transfer_goes_on(void **state)
 		assert_true(round < 100);
 		assert_true((base.below > 0) == (round > 0));
 		/* The header, the maps, and some pages. */
-		status = move_chunks(send, receive, (node_is_newest ? 4 : 3) + round);
+		status = move_chunks(send, receive, (node_uses_halves ? 4 : 3) + round);
 		header = transfer_send_header(send);
 		sent += status == RUSD_END ? header->page_count : round + 1;
 		spared = transfer_send_skipped_pages(send);

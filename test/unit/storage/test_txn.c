@@ -429,7 +429,7 @@ main(void)
 		cmocka_unit_test(test_random_txns),  cmocka_unit_test(test_a_put_after_deletes),
 	};
 
-	int failed = fixture_run("txn", tests, lengthof(tests));
+	int failed = cmocka_run_group_tests_name("txn", tests, NULL, NULL);
 
 	return failed + fixture_run_compressed("txn", tests, lengthof(tests));
 }

@@ -508,5 +508,5 @@ main(void)
 		cmocka_unit_test(test_time_of_a_revision),
 	};
 
-	return fixture_run("usage", tests, lengthof(tests));
+	return cmocka_run_group_tests_name("usage", tests, NULL, NULL);
 }

@@ -627,10 +627,8 @@ static const Stored stored[] = {
 	{"auth", 32,
 	 "\007\000\000\000\000\000\000\000\000\000\000\000\000\000\000\000"
 	 "\001\000\000\000\002\000\000\000\002\000\000\000\000\000\000\000"},
-	{"lease-key/0000000000000001/k", 0, ""},
-	{"lease/0000000000000001", 48,
-	 "\005\000\000\000\000\000\000\000\000\000\000\000\000\000\000\000\010\000\000\000\000\000\000\000"
-	 "\011\000\000\000\000\000\000\000\002\000\000\000\000\000\000\000\000\000\000\000\000\000\000\000"},
+	{"lease-block/", 6, "\001\000\000\001\000k"},
+	{"lease/0000000000000001", 6, "\005\000\010\011\002\000"},
 	{"role/r", 14,
 	 "\002\000\000\000\001\000\000\000a\001\000\000\000b"},
 	{"user-number/0000000000000001", 4,
@@ -676,9 +674,15 @@ records_are_a_disk_format(void **state)
 		 status == RUSD_OK; status = tree_next(&cursor), found++)
 	{
 		const TreeCell *cell = &cursor.cell;
+		Bytes key = inline_key(cell);
+		Bytes name;
 
 		assert_true(found < lengthof(stored));
-		expect_bytes(inline_key(cell), bytes_of(stored[found].name));
+		name = bytes_of(stored[found].name);
+		/* The binary number of a block is checked in test_leaseindex.c. */
+		if (name.data[name.length - 1] == '/')
+			key.length = Min(key.length, name.length);
+		expect_bytes(key, name);
 		expect_bytes(inline_value(cell),
 					 (Bytes){(const uint8_t *) stored[found].bytes, stored[found].length});
 	}

@@ -18,7 +18,7 @@
 static int
 set_up_long(void **state)
 {
-	return set_up_with(state, SEGMENT, 4 * SEGMENT, true);
+	return set_up_with(state, SEGMENT, 4 * SEGMENT);
 }
 
 /* [wal-4]: a put costs one write and one sync. */
@@ -53,39 +53,6 @@ all_that_gathered_is_one_write(void **state)
 	assert_int_equal(wal_writer_step(f->writer), RUSD_OK);
 	assert_int_equal(f->disk->writes, writes + 1);
 	assert_int_equal(f->disk->syncs, syncs + 1);
-}
-
-/* Users have raised --max-request-bytes since the segments were made, and lower it again. */
-static void
-long_batches_take_three_quarters_of_a_segment(void **state)
-{
-	Fixture *f = *state;
-	uint32_t longest =
-		(uint32_t) (wal_unfragmented_bytes_max(&f->shm->layout) - wal_record_bytes(0));
-	uint64_t position;
-
-	assert_int_equal(longest, SEGMENT / 4 * 3 - sizeof(WalBatchHeader) - wal_record_bytes(0));
-	assert_int_equal(append(f, 100), RUSD_OK);
-	/* There is no room for it behind the first one. */
-	assert_int_equal(append(f, longest), RUSD_OK);
-	settle(f);
-	position = f->appender.position;
-	assert_int_equal(position % SEGMENT, 0);
-	assert_int_equal(append(f, longest), RUSD_OK);
-	settle(f);
-	end(f);
-	f->shm->layout.wal_long_batches = false;
-	assert_int_equal(recover(f, 0), RUSD_OK);
-	assert_int_equal(f->shm->recovered->last_index, 3);
-	assert_int_equal(
-		read_to(f, &f->disk->ops, f->shm->recovered->replay_position, f->shm->recovered->log_end),
-		3);
-	/* An incomplete last batch is corrupt if wal/state covers it, and torn otherwise. */
-	memset(inode_of(f, position)->live + SEGMENT - 512, 0, 512);
-	assert_int_equal(recover(f, 0), RUSD_DAMAGED);
-	assert_int_equal(f->disk->ops.unlink(&f->disk->ops, WAL_STATE_NAME), 0);
-	assert_int_equal(recover(f, 0), RUSD_OK);
-	assert_int_equal(f->shm->recovered->last_index, 2);
 }
 
 /* If no entry was voided, a reader reads no more than it returns, however long the log is. */
@@ -492,7 +459,7 @@ a_reader_does_not_skip_released_entries(void **state)
 static int
 set_up_ring(void **state)
 {
-	return set_up_with(state, RING_BYTES / 2, RING_BYTES, false);
+	return set_up_with(state, RING_BYTES / 2, RING_BYTES);
 }
 
 static uint64_t
@@ -559,8 +526,6 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		WAL_TEST(one_put_is_one_write_and_one_sync),
 		WAL_TEST(all_that_gathered_is_one_write),
-		cmocka_unit_test_setup_teardown(long_batches_take_three_quarters_of_a_segment, set_up_long,
-										tear_down),
 		cmocka_unit_test_setup_teardown(fragments_are_read_as_one_batch, set_up_long, tear_down),
 		cmocka_unit_test_setup_teardown(small_writes_resume_if_fragments_lack_space, set_up_long,
 										tear_down),

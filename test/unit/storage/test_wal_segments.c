@@ -21,7 +21,7 @@
 static int
 set_up_large(void **state)
 {
-	return set_up_with(state, LARGE_SEGMENT, 2 * LARGE_SEGMENT, false);
+	return set_up_with(state, LARGE_SEGMENT, 2 * LARGE_SEGMENT);
 }
 
 /* Writes without a pause, and returns the number of flushes.  If a segment is not ready in time, append() fails. */

@@ -7,7 +7,9 @@
 #ifndef WAL_RECOVERY_H
 #define WAL_RECOVERY_H
 
+#include "base/format/entry.h"
 #include "base/format/membership.h"
+#include "base/ipc/root.h"
 #include "base/port/fs.h"
 #include "base/utils/advice.h"
 #include "storage/wal/state.h"
@@ -68,6 +70,16 @@ typedef struct NodeRecovered
 	/* After a failure: where flushed WAL is corrupt or unreadable.  Empty for any other cause. */
 	char corruption[320];
 } NodeRecovered;
+
+/* The level that a peer must know: the highest of LEVEL_OLDEST, the cluster's and RUSD_VERSION. */
+static inline uint32_t
+level_required(const Shm *shm)
+{
+	uint32_t applied = atomic_load(&shm->root->level);
+	uint32_t written = atomic_load(&shm->root->directory_version);
+
+	return Max(Max(applied, LEVEL_OLDEST), Max(written, shm->recovered->directory_version));
+}
 
 /* The term of the entries with which a new log begins. */
 #define BOOTSTRAP_TERM 1

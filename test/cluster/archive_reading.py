@@ -88,20 +88,20 @@ def test_all_commands_read_all_archives(source: Node, top: pathlib.Path) -> None
 
 
 @pytest.mark.slow
-def test_both_meanings_of_key(source: Node, top: pathlib.Path) -> None:
+def test_meanings_of_key(source: Node, top: pathlib.Path) -> None:
     def changes(line: str) -> subprocess.CompletedProcess[str]:
         line = line.replace("rusdctl", source.program + "ctl").replace("changes", "snapshot changes --archive=flat")
         return subprocess.run(["env", *line.split()], cwd=top, capture_output=True, text=True)
 
-    (top / "k.pem").touch()
     for shell in ("rusdctl", "rusdctl --cert c.pem --key k.pem", "rusdctl --key=k.pem --cert=c.pem", "ETCDCTL_CERT=c.pem rusdctl --key k.pem",
                   "ETCDCTL_KEY=k.pem rusdctl --cert c.pem", "ETCDCTL_CERT=c.pem ETCDCTL_KEY=k.pem rusdctl", "RUSDCTL_CERT=c.pem RUSDCTL_KEY=k.pem rusdctl",
                   "RUSDCTL_CERT=a.pem RUSDCTL_KEY=b.pem rusdctl --cert c.pem --key k.pem"):
-        for options, keys in ("", ["first", "second"]), ("--key first", ["first"]), ("--exact-key first", ["first"]), ("--prefix s", ["second"]):
+        for options, keys in ("", ["first", "second"]), ("--exact-key first", ["first"]), ("--prefix s", ["second"]):
             done = changes("%s changes %s" % (shell, options))
             assert done.returncode == 0 and re.findall(r"PUT\t(\w+)", done.stdout) == keys and "Warning" not in done.stderr, done
+        done = changes(shell + " changes --key first")
+        assert done.returncode != 0 and not done.stdout and re.search("--exact-key|ETCDCTL_KEY", done.stderr), done
     assert changes("rusdctl --cert a.pem --key b.pem changes --cert c.pem --key k.pem").stdout.count("PUT") == 2
-    assert "--key names a file" in changes("rusdctl --key k.pem changes").stderr
     for options in "--key a --prefix a", "--exact-key a --prefix a", "--key a --exact-key a":
         assert changes("rusdctl changes " + options).returncode == 128
 

@@ -323,10 +323,8 @@ model_start(Model *model, Member *member)
 	if (raft_init(&member->raft, &start) != RUSD_OK)
 		MODEL_FAIL(model, "member %" PRIu64 " does not start", member->id);
 	if (model->has_floors)
-	{
 		raft_step(&member->raft, &(RaftEvent){.kind = RAFT_COMPACTED, .index = member->base_index},
 				  &model->update);
-	}
 	member->is_alive = true;
 	tell_forget(member);
 }

@@ -292,21 +292,13 @@ scenario_returns_with_less(Scenario *scenario)
 	tick(scenario, 1, 1);
 	settle(scenario);
 	REQUIRE(scenario, model_member(scenario->model, 1)->finds_lost == 2);
-	say(scenario, "Its leader knows better, and counts nothing that it says.");
+	say(scenario, "Its leader gives it a vote floor, and sends it the entries again.");
 	propose(scenario, 1, 1);
 	settle(scenario);
-	REQUIRE(scenario, core_of(scenario, 1)->commit_index == 4);
-	say(scenario, "With member 3, there is a majority of members that have kept their word.");
-	reunite(scenario);
 	tick(scenario, 1, 1);
 	settle(scenario);
-	for (int i = 0; i < 5; i++)
-	{
-		tick(scenario, 1, 1);
-		settle(scenario);
-	}
+	REQUIRE(scenario, core_of(scenario, 2)->last_index == 5);
 	REQUIRE(scenario, core_of(scenario, 1)->commit_index == 5);
-	REQUIRE(scenario, core_of(scenario, 3)->commit_index == 5);
 
 	say(scenario, "Another time the leader crashes as well, before it has heard of it.  Members 2 "
 				  "and 3 cannot know what 2 had acknowledged: no algorithm that relies on a "

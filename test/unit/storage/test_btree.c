@@ -635,8 +635,9 @@ pages_move_down(void **state)
 	space_reclaim(run.space);
 	used = space_pages_used(run.space);
 	free_before = space_pages_free(run.space);
-	bounds.limit = used;
-	space_pack(run.space, used);
+	/* As in a defragmentation, a margin lets the last whole pages move past single halves. */
+	bounds.limit = used + used / 32;
+	space_pack(run.space, bounds.limit);
 	bounds.access = &run.writer.access;
 	for (int round = 0; round < 3; round++)
 	{
@@ -655,7 +656,7 @@ pages_move_down(void **state)
 	/* Halves that had a page for themselves share one now. */
 	assert_true(!shape->halves || space_pages_free(run.space) > free_before);
 	/* Only one path, and the pages that are copied with it, may lie above the used pages. */
-	assert_true(space_pages_end(run.space) <= used + 16);
+	assert_in_range(space_pages_end(run.space), used, used + 16);
 	tree_resume_destroy(resume);
 	end_run(&run);
 }

@@ -85,8 +85,11 @@ def test_a_new_cluster(program: str) -> None:
 
 
 def test_one_that_returns(program: str) -> None:
-    """m2 comes back with another certificate, and lacks so much that it needs the state of another member."""
+    """m2 comes back with another certificate, and lacks so much that it needs the state of another member.  A CRL does not prevent that."""
     with three(program, "both", SHORT_LOG) as (cluster, certificates):
+        crl = "--peer-crl-file=" + certificates.authority.revoke()
+        for member in cluster.members.values():
+            member.flags = [*member.flags, crl]
         cluster.start()
         cluster.all_write(b"k")
         late = cluster.members["m2"]
@@ -101,7 +104,7 @@ def test_one_that_returns(program: str) -> None:
         client.close()
         for name in ("m0", "m1"):           # these writes have filled 7 segments
             wait_until(lambda n=name: cluster.members[n].metrics()["rusd_wal_segments"] < 6, "old segments of %s are removed" % name, every=0.1)
-        late.flags = SHORT_LOG + certificates.refused
+        late.flags = [*SHORT_LOG, *certificates.refused, crl]
         cluster.start([late])
         late.tells("fetched a snapshot from a peer", "it did not need the state")
         cluster.all_write(b"l")

@@ -137,6 +137,18 @@ def test_revoked_while_down(program, directory, name, old):
         assert has_stored(cluster.members["m2"], b"confidential")
 
 
+def test_joining_with_crl(program, directory):
+    """[peer-12] A new member knows no peers, so it must accept their links before it can dial back."""
+    ca = Authority(directory, "ca")
+    server, own = issue(ca, "member"), issue(ca, "member-client", use="clientAuth")
+    flags = [*tls_flags(ca.cert, server, server), "--peer-client-cert-file=" + own, "--peer-client-key-file=" + own, "--peer-crl-file=" + ca.revoke()]
+    with Cluster(program, 3, flags=flags, scheme="https") as cluster:
+        learner, = cluster.start_with_learners(1)
+        with contextlib.closing(Client(cluster.members["m0"].endpoint)) as client:
+            transfer.put(client, b"confidential", b"1")
+        wait_until(lambda: has_stored(learner, b"confidential"), "the learner replicates", every=0.2)
+
+
 def test_one_way_with_crl(program, directory):
     """With one certificate, a member that cannot connect serves over lent connections, which never move to its new certificate."""
     certificates = Certificates(directory)

@@ -201,8 +201,8 @@ def offers(store, expected, *words, **variables):
 def test_candidates(store, tmp_path):
     put_keys(store, [b"/app/a", b"/app/b/c", b"/app/$(x)", b"/app/\x1b", b"/app/n\0", b"--prefix", *(b"many-%04d" % i for i in range(1100))])
     for name in ("get", "del", "ls", "history", "watch"):
-        offers(store, ["/app/a", "/app/b/"], name, "/app/")
-    offers(store, ["/app/$(x)", "/app/a", "/app/b/"], "-w", "json", "get", "--prefix", "/app/", COMPLETION_QUOTES_KEYS="1")
+        offers(store, ["/app/$(x)", "/app/a", "/app/b/"], name, "/app/")
+    offers(store, ["/app/$(x)", "/app/a", "/app/b/"], "-w", "json", "get", "--prefix", "/app/")
     offers(store, ["many-%04d" % i for i in range(1001)] + ["m"], "del", "m")
     assert "--prefix" not in candidates(store, "del", "")
     for words in (["put", "/"], ["help", "get", "/"], ["get", "--rev", "/"], ["watch", "a", "--", "/"], ["get", "--cacert=/none", "/"]):
@@ -224,7 +224,7 @@ def test_completion_gives_up(store):
 
 
 SHELLS = {"bash": (["--norc", "-i"], ". <(rusdctl completion bash)"),
-          "zsh": (["-f", "-i"], "autoload -U compinit; compinit -u -D; . <(rusdctl completion zsh)"),
+          "zsh": (["-f", "-i"], "setopt interactivecomments; autoload -U compinit; compinit -u -D; . <(rusdctl completion zsh)"),
           "fish": (["--no-config", "-i"], "rusdctl completion fish | source")}
 # What is typed before the tab, and the key that the command must then get.
 TYPED = [("/1", "/1$(touch expanded)"), ("'/1", "/1$(touch expanded)"), ('"/1', "/1$(touch expanded)"), ("/1\\$", "/1$(touch expanded)"),
@@ -257,18 +257,62 @@ def interactive(name, directory, variables):
         os.close(slave)
 
 
-@pytest.mark.parametrize("shell", list(SHELLS))
-def test_shell_quotes_keys(store, tmp_path, shell):
-    """The shell runs a wrapper that records the arguments of get."""
-    put_keys(store, sorted({key.encode() for _, key in TYPED}))
-    wrapper = tmp_path / "bin" / "rusdctl"
+@contextlib.contextmanager
+def completing(store, directory, shell):
+    """Yields a function that types the arguments of rusdctl get, and returns those that arrive."""
+    wrapper = directory / "bin" / "rusdctl"
     wrapper.parent.mkdir()
-    wrapper.write_text('#!/bin/sh\ncase $1 in\nget) printf %%s "$#:$2" >got ;;\n'
+    wrapper.write_text('#!/bin/sh\ncase $1 in\nget) shift; printf "%%s\\n" "$@" >got ;;\n'
                        '*) exec %s %s "$@" ;;\nesac\n' % (" ".join(UNLIMITED), os.path.abspath(store.ctl)))
     wrapper.chmod(0o755)
-    with interactive(shell, tmp_path, {"PATH": "%s:%s" % (wrapper.parent, os.environ["PATH"]), "ETCDCTL_ENDPOINTS": store.node.endpoint}) as enter:
+
+    def get(typed):
+        enter("rusdctl get " + typed)
+        assert not (directory / "expanded").exists(), typed
+        got = (directory / "got").read_text().splitlines()
+        (directory / "got").unlink()
+        return got
+    with interactive(shell, directory, {"PATH": "%s:%s" % (wrapper.parent, os.environ["PATH"]), "ETCDCTL_ENDPOINTS": store.node.endpoint}) as enter:
+        yield get
+
+
+@pytest.mark.parametrize("shell", list(SHELLS))
+def test_shell_quotes_keys(store, tmp_path, shell):
+    put_keys(store, sorted({key.encode() for _, key in TYPED}))
+    with completing(store, tmp_path, shell) as get:
         for typed, key in TYPED:
-            enter("rusdctl get %s\t" % typed)
-            assert (tmp_path / "got").read_text() == "2:" + key, typed
-            (tmp_path / "got").unlink()
-    assert not (tmp_path / "expanded").exists()
+            assert get(typed + "\t") == [key], typed
+
+
+# The editing functions that insert other completions than a single one, and how to bind them to Ctrl-T.
+MODES = {"bash": ["bind '\\C-t: %s'" % name for name in ("insert-completions", "menu-complete", "menu-complete-backward")],
+         "zsh": ["bindkey ^T menu-complete", "bindkey ^T reverse-menu-complete",
+                 "zle -C all complete-word _generic; zstyle ':completion:all:*' completer _all_matches _complete; "
+                 "zstyle ':completion:all:*' insert true; bindkey ^T all"],
+         "fish": ["bind \\ct complete complete"]}
+
+
+@pytest.mark.parametrize("shell", list(SHELLS))
+def test_other_completion_modes(store, tmp_path, shell):
+    """Whatever gets inserted, the command receives whole keys, and nothing else runs.  bash may insert nothing within a word, and zsh within quotes."""
+    keys = {prefix + rest for prefix in ("jobs/", "a:b/") for rest in ("$(touch expanded)", "`touch expanded`", "(touch expanded)", "\\;touch expanded;", "a b")}
+    put_keys(store, sorted(key.encode() for key in keys))
+    with completing(store, tmp_path, shell) as get:
+        for mode in MODES[shell]:
+            get("x; " + mode)
+            for before, quote, after in (("", "", "jobs/"), ("", "'", "jobs/"), ("", '"', "jobs/"), ("jo", "'", "bs/"), ("", "", "a:b/"), ("", "'", "a:b/")):
+                # Some modes leave the quote open, so the line ends in a comment that can close it.
+                got = [word.removesuffix("#").strip() for word in get("%s%s%s\x14 #%s\n:" % (before, quote, after, quote))]
+                assert set(got) <= keys or (got == [before + after] and (before or ":" in after or (quote and shell == "zsh"))), (mode, quote, got)
+            if shell != "fish":
+                get("x; : `rusdctl get jobs/\x14\x14\x14 `; : `rusdctl get jobs/\\\\\x14 `")
+
+
+@pytest.mark.parametrize("locale", ["C", "C.UTF-8"])
+@pytest.mark.parametrize("shell", ["sh", "bash", "zsh -f", "fish --no-config"])
+def test_quoting(build, seed, tmp_path, shell, locale):
+    """Random words of advised commands pass through each shell unchanged."""
+    if not shutil.which(shell.split()[0]):
+        missing(shell.split()[0])
+    subprocess.run([build + "/test/unit/test_shellcommand"], check=True, timeout=PATIENCE,
+                   env=dict(os.environ, TEST_SHELL=shell, TEST_SEED=str(seed), LC_ALL=locale, HOME=str(tmp_path)))

@@ -411,15 +411,10 @@ offer_entry(const Listing *listing, const Entry *entry)
 {
 	const char *name =
 		ctl_printf("%.*s", (int) entry->name.length, (const char *) entry->name.data);
-	const char *plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./";
 
-	/*
-	 * A leading "-" would make an option.  Installed scripts of earlier versions insert a candidate
-	 * as it is, and do not set the variable.
-	 */
+	/* A leading "-" would make an option. */
 	if (entry->name.length <= COMPLETION_KEY_BYTES_MAX && *name != '-' &&
-		strlen(name) == entry->name.length && strcmp(printable(name), name) == 0 &&
-		(getenv("COMPLETION_QUOTES_KEYS") != NULL || name[strspn(name, plain)] == '\0'))
+		strlen(name) == entry->name.length && strcmp(printable(name), name) == 0)
 		fprintf(candidates, "%s\t%s\n", name, entry->keys > 0 ? "prefix" : "key");
 	return listing->lines < COMPLETION_KEYS_MAX;
 }

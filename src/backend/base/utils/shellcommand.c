@@ -70,65 +70,82 @@ is_printable(Bytes data)
 }
 
 static bool
-needs_quotes(Bytes data)
+is_plain(uint8_t byte)
 {
 	static const char plain[] =
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:,@=";
 
-	for (size_t i = 0; i < data.length; i++)
-		if (memchr(plain, data.data[i], sizeof(plain) - 1) == NULL)
-			return true;
-	/* zsh expands a leading "=" to the path of a program. */
-	return data.length == 0 || data.data[0] == '=';
+	return memchr(plain, byte, sizeof(plain) - 1) != NULL;
 }
 
+static bool
+needs_quotes(Bytes data)
+{
+	for (size_t i = 0; i < data.length; i++)
+		if (!is_plain(data.data[i]))
+			return true;
+	/* zsh expands a leading "=" to the path of a program, in an assignment also after a colon. */
+	return data.data[0] == '=' || memmem(data.data, data.length, ":=", 2) != NULL;
+}
+
+/* Quotes and backslashes are escaped outside the quotes, because fish also reads \' and \\ inside. */
 static void
 put_single_quoted(ShellCommand *command, Bytes data)
 {
-	put(command, "'");
+	bool is_open = false;
+
 	for (size_t i = 0; i < data.length; i++)
-		if (data.data[i] == '\'')
-			put(command, "'\\''");
-		else
-			put(command, "%c", data.data[i]);
-	put(command, "'");
+	{
+		bool is_escaped = data.data[i] == '\'' || data.data[i] == '\\';
+
+		put(command, "%s%s%c", is_open == is_escaped ? "'" : "", is_escaped ? "\\" : "",
+			data.data[i]);
+		is_open = !is_escaped;
+	}
+	put(command, "%s", is_open ? "'" : "");
 }
 
 /*
- * A shell without $'...' reads this as "$" and a quoted string.  Quotes are escaped by number, so
- * that the string does not end early there.
+ * dash and fish have no $'...', and fish 3 misreads most text after a command substitution.  So one
+ * printf produces the word.  All syntax is escaped by number, in case JSON undoes the outer quotes.
  */
 static void
-put_escaped(ShellCommand *command, Bytes data)
+put_printf(ShellCommand *command, Bytes data)
 {
-	put(command, "$'");
-	while (data.length > 0)
-	{
-		size_t size = printable_length(data.data, data.length);
+	size_t end = data.length;
 
-		if (size == 0 || data.data[0] == '\'' || data.data[0] == '\\')
-			put(command, "\\%03o", data.data[0]);
+	/* The substitution would drop these.  They break the line, but no data begins the next one. */
+	while (end > 0 && data.data[end - 1] == '\n')
+		end--;
+	put(command, "\"$(printf '");
+	for (size_t i = 0, size; i < end; i += Max(size, 1))
+	{
+		size = printable_length(data.data + i, end - i);
+		if (size > 1 || (is_plain(data.data[i]) && (i > 0 || data.data[i] != '-')))
+			put(command, "%.*s", (int) size, data.data + i);
 		else
-			put(command, "%.*s", (int) size, data.data);
-		bytes_skip(&data, size > 0 ? size : 1);
+			put(command, "\\%03o", data.data[i]);
 	}
-	put(command, "'");
+	put(command, "')\"");
+	put_single_quoted(command, (Bytes){data.data + end, data.length - end});
 }
 
 void
 shell_add_bytes(ShellCommand *command, const char *lead, Bytes data)
 {
 	shell_add(command, "%s", lead);
-	if (data.length > 0 && memchr(data.data, '\0', data.length) != NULL)
+	if (data.length == 0)
+		put(command, "''");
+	else if (memchr(data.data, '\0', data.length) != NULL)
 		command->is_unusable = true;
 	else if (!needs_quotes(data))
 		put(command, "%.*s", (int) data.length, data.data);
-	/* JSON doubles the backslash of '\'', which would leave the rest of the word unquoted. */
+	/* JSON doubles the backslash of \', which would leave the rest of the word unquoted. */
 	else if (is_printable(data) &&
 			 !(command->is_for_log && memchr(data.data, '\'', data.length) != NULL))
 		put_single_quoted(command, data);
 	else
-		put_escaped(command, data);
+		put_printf(command, data);
 }
 
 void

@@ -26,6 +26,11 @@ _rusdctl()
     kept=${words[-1]}
     _rusdctl_split "$line"
     COMPREPLY=()
+    # insert-completions (42) removes the open quote, and only its first word follows what is kept.
+    if ((${COMP_TYPE-0} == 42)); then
+        [[ $kept ]] && return 0
+        quote=
+    fi
     while IFS= read -r candidate; do
         kind=${candidate##*$'\t'} candidate=${candidate%$'\t'*}
         [[ $kind == prefix || ($kind != key && $candidate == *=) ]] && open=1
@@ -37,7 +42,7 @@ _rusdctl()
         *) [[ $candidate ]] && printf -v candidate %q "$candidate" ;;
         esac
         COMPREPLY+=("$candidate")
-    done < <(COMPLETION_QUOTES_KEYS=1 "${words[0]}" __complete "${words[@]:1}" 2>/dev/null)
+    done < <("${words[0]}" __complete "${words[@]:1}" 2>/dev/null)
     [[ $open ]] && compopt -o nospace
     return 0
 }

@@ -2,7 +2,6 @@
 function __rusdctl_complete
     set -l words (commandline -opc)
     set -l word (commandline -ct | string unescape)
-    set -lx COMPLETION_QUOTES_KEYS 1
     # fish would not quote a leading tilde.
     command $words[1] __complete $words[2..-1] "$word" 2>/dev/null | string match -v '~*'
 end

@@ -14,8 +14,20 @@ _rusdctl()
         *=) open+=("${candidate//:/\\:}:$description") ;;
         *) plain+=("${candidate//:/\\:}:$description") ;;
         esac
-    done < <(COMPLETION_QUOTES_KEYS=1 "${words[1]}" __complete "${(@Q)words[2,CURRENT-1]}" \
-        "${(Q)word}" 2>/dev/null)
+    done < <("${words[1]}" __complete "${(@Q)words[2,CURRENT-1]}" "${(Q)word}" 2>/dev/null)
+    # zsh does not quote keys for backquotes.  Within other quotes, it opens them only for the first
+    # of several keys that it inserts, so these get only what they have in common.
+    local -a all=("${keys[@]}" "${prefixes[@]}")
+    if [[ ${(j::)all} == *[^[:alnum:]_+./:@-]* ]]; then
+        [[ $PREBUFFER${LBUFFER//\\?} == *\`* ]] && return 1
+        if [[ $compstate[quote] && ${#all} -gt 1 ]]; then
+            word=$all[1]
+            for candidate in "${all[@]}"; do
+                while [[ $candidate != "$word"* ]]; do word=${word%?}; done
+            done
+            keys=() prefixes=("$word")
+        fi
+    fi
     (( ${#plain} )) && _describe rusdctl plain
     (( ${#open} )) && _describe option open -S ''
     (( ${#keys} )) && compadd -a keys

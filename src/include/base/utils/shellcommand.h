@@ -26,7 +26,7 @@ extern void shell_add(ShellCommand *command, const char *format, ...) printf_lik
 
 /*
  * Appends data as one word, quoted if necessary.  `lead`, such as "--data-dir=" or "", begins the
- * word.  Unprintable bytes need $'...', which bash, zsh and POSIX.1-2024 shells understand.
+ * word.  It means the same in sh, bash, zsh and fish.
  */
 extern void shell_add_bytes(ShellCommand *command, const char *lead, Bytes data);
 extern void shell_add_text(ShellCommand *command, const char *lead, const char *text);

@@ -104,7 +104,7 @@ extern Arena *request_next_arena(RpcCall *call);
  */
 extern Status grpc_message(RpcCall *call, bool half_closed);
 
-/* ---- http.c ---- */
+/* ---- origin.c ---- */
 #define HTTP_ORIGIN_MAX 256
 #define HTTP_CORS_SIZE (HTTP_ORIGIN_MAX + 200)
 
@@ -112,6 +112,8 @@ extern Status grpc_message(RpcCall *call, bool half_closed);
 extern bool http_host_is_allowed(const NetHttp *http);
 /* The header lines for --cors, which are empty if the request's origin is not listed. */
 extern const char *http_cors_lines(const NetHttp *http, char *lines, size_t size);
+
+/* ---- http.c ---- */
 /*
  * Returns a clean path, for example "/v3/kv/put" for "//v3/./kv/put".  The result lies in
  * http->arena.  Returns NULL if the path must stay as it is.

@@ -21,7 +21,7 @@
 #include "storage/store/restored.h"
 #include "storage/wal/recovery.h"
 
-/* ==== --cors, --host-whitelist and clean paths ==== */
+/* ==== clean paths ==== */
 
 const char *
 http_clean_path(NetHttp *http)
@@ -50,64 +50,6 @@ http_clean_path(NetHttp *http)
 		clean[used++] = '/';
 	memcpy(clean + used, end, strlen(end) + 1);
 	return strcmp(clean, target) == 0 ? NULL : clean;
-}
-
-static bool
-list_allows(const char *list, Bytes word)
-{
-	if (*list == '\0')
-		return true;
-	for (;;)
-	{
-		size_t length = strcspn(list, ",");
-
-		if ((length == 1 && *list == '*') ||
-			(length == word.length && memcmp(list, word.data, length) == 0))
-			return true;
-		if (list[length] == '\0')
-			return false;
-		list += length + 1;
-	}
-}
-
-bool
-http_host_is_allowed(const NetHttp *http)
-{
-	const uint8_t *colon;
-	Bytes host;
-
-	/* With TLS, the certificate has proved to the client that this is the right server. */
-	if (http->secured || *config.host_whitelist == '\0')
-		return true;
-	host = net_http_header(http, "host");
-	colon = host.length == 0 ? NULL : memrchr(host.data, ':', host.length);
-	/* Drop the port.  As in Go, an IPv6 address keeps its brackets if there is no port. */
-	if (colon != NULL && host.data[0] == '[' && colon[-1] == ']')
-		host = (Bytes){host.data + 1, (size_t) (colon - host.data) - 2};
-	else if (colon != NULL && host.data[0] != '[' &&
-			 memchr(host.data, ':', host.length) == (const void *) colon)
-		host.length = (size_t) (colon - host.data);
-	return list_allows(config.host_whitelist, host);
-}
-
-const char *
-http_cors_lines(const NetHttp *http, char *lines, size_t size)
-{
-	static const Bytes nobody = {(const uint8_t *) "", 0};
-	Bytes origin = net_http_header(http, "origin");
-
-	lines[0] = '\0';
-	if (list_allows(config.cors, nobody))
-		origin = (Bytes){(const uint8_t *) "*", 1};
-	else if (origin.length == 0 || origin.length > HTTP_ORIGIN_MAX ||
-			 !list_allows(config.cors, origin))
-		return lines;
-	snprintf(lines, size,
-			 "Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE\r\n"
-			 "Access-Control-Allow-Origin: %.*s\r\n"
-			 "Access-Control-Allow-Headers: accept, content-type, authorization\r\n",
-			 (int) origin.length, (const char *) origin.data);
-	return lines;
 }
 
 /* ==== pages ==== */

@@ -360,6 +360,27 @@ param_choice(const Param *param, const char *value)
 	}
 }
 
+/* Unlike a URL to listen on, an origin may have any scheme, and needs no port. */
+static bool
+check_origins(const char *list, char error[CONFIG_ERROR_SIZE])
+{
+	const char *item;
+	size_t length;
+
+	while ((item = list_next(&list, &length)) != NULL)
+	{
+		const char *origin = text_trim(item, &length);
+		size_t host = strcspn(origin, ":,") + strlen("://");
+
+		if (!config_list_has("*,null", origin, length) &&
+			(host >= length || strncmp(origin + host - strlen("://"), "://", 3) != 0 ||
+			 host + strcspn(origin + host, "/?#*@, ") < length))
+			return refuse(error, "an origin has the form SCHEME://HOST or SCHEME://HOST:PORT: %.*s",
+						  (int) length, origin);
+	}
+	return true;
+}
+
 static bool
 check_text(const Param *param, const char *value, char error[CONFIG_ERROR_SIZE])
 {
@@ -368,8 +389,7 @@ check_text(const Param *param, const char *value, char error[CONFIG_ERROR_SIZE])
 		case PARAM_URLS:
 			return *value == '\0' || config_urls_explained(value, NULL, 0, error) >= 0;
 		case PARAM_ORIGINS:
-			return *value == '\0' || strcmp(value, "*") == 0 ||
-				   config_urls_explained(value, NULL, 0, error) >= 0;
+			return *value == '\0' || check_origins(value, error);
 		case PARAM_GATES:
 			return gates_parse(value, error);
 		case PARAM_ENUM:

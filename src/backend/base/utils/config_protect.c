@@ -252,6 +252,11 @@ asks_for_protection(const Param *param, const Config *settings)
 {
 	ParamRole role = param_role(param);
 
+	/* These two are strict by default, and yet any value applies next to a configuration file. */
+	if (param->type == PARAM_ORIGINS)
+		return !config_list_has(param_text(param, settings), "*", 1);
+	if (strcmp(param->flag, "auto-enable-auth") == 0)
+		return param_number(param, settings) != 0;
 	if (role == PARAM_RELAXES)
 		return param_is_default(param, settings);
 	return role == PARAM_RESTRICTS && !param_is_default(param, settings);

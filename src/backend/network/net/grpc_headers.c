@@ -38,10 +38,11 @@ static const HeaderName header_names[] = {
 	KEPT("client-api-version", call.client_api_version),
 	KEPT("user-agent", call.user_agent),
 	KEPT("traceparent", call.traceparent),
+	KEPT("origin", origin),
 };
 
-StaticAssert(STREAM_REFS >= lengthof(header_names) - 2,
-			 "each of these may be kept, except :scheme and :authority");
+StaticAssert(STREAM_REFS >= lengthof(header_names) - 1,
+			 "each of these may be kept, except :scheme");
 
 static const HeaderName *
 grpc_names_find_name(nghttp2_vec name)
@@ -218,6 +219,8 @@ pseudo_header(NetStream *stream, unsigned which, nghttp2_rcbuf *value)
 	stream->pseudo |= (uint8_t) which;
 	if (which == PSEUDO_PATH)
 		find_method(stream, value);
+	else if (which == PSEUDO_AUTHORITY)
+		stream->authority = grpc_headers_keep(stream, value);
 	else if (which == PSEUDO_METHOD)
 	{
 		stream->method_is_post = TEXT_IS(nghttp2_rcbuf_get_buf(value), "POST");
@@ -388,6 +391,11 @@ grpc_headers_done(NetStream *stream)
 	if (stream->malformed || (stream->pseudo & PSEUDO_NEEDED) != PSEUDO_NEEDED)
 	{
 		stream_reset(stream, NGHTTP2_PROTOCOL_ERROR);
+		return;
+	}
+	if (origin_is_refused(&session->limits, stream->origin, stream->authority))
+	{
+		grpc_fail(stream, "403", CODE_PERMISSION_DENIED, FOREIGN_ORIGIN, strlen(FOREIGN_ORIGIN));
 		return;
 	}
 	if (!grpc_type_is_good(stream->content_type) || session->limits.no_grpc)

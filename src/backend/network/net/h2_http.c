@@ -240,10 +240,8 @@ h2_http_begin_due(NetSession *session)
 /* ---- headers ---- */
 
 static const char *const kept_names[] = {
-	"content-length",          "origin",
-	"grpc-metadata-token",     "grpc-metadata-authorization",
-	"grpc-metadata-hasleader", "grpc-metadata-traceparent",
-	"accept-encoding",
+	"content-length",          "grpc-metadata-token",       "grpc-metadata-authorization",
+	"grpc-metadata-hasleader", "grpc-metadata-traceparent", "accept-encoding",
 };
 
 void
@@ -282,6 +280,8 @@ h2_http_header(const NetHttp *http, const char *name)
 		return stream->content_type;
 	if (strcmp(name, "grpc-timeout") == 0)
 		return stream->timeout_text;
+	if (strcmp(name, "origin") == 0)
+		return stream->origin;
 	if (strcmp(name, "user-agent") == 0)
 		return stream->call.user_agent;
 	/* Newer fields stand first in the list, so the last match is the first field that came. */

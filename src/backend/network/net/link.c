@@ -88,6 +88,7 @@ struct NetLink
 	bool is_open;   /* on_open was called */
 	bool has_ended; /* on_end was called */
 	bool malformed;
+	bool has_origin; /* the request comes from a web page, not from a member [net-10] */
 	/* The fields of the header block that is being received. */
 	NetLinkField fields[NET_LINK_FIELDS_MAX];
 	char texts[NET_LINK_FIELDS_MAX][2][FIELD_TEXT_MAX];
@@ -443,6 +444,8 @@ link_on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *n
 		keep_text(link->path, sizeof(link->path), value, value_length);
 	else if (name_is(name, name_length, ":status"))
 		call->http_status = atoi((const char *) value);
+	else if (name_is(name, name_length, "origin"))
+		link->has_origin = !link->dials;
 	else if (name_is(name, name_length, "grpc-status"))
 		call->grpc_code = atoi((const char *) value);
 	else if (name_is(name, name_length, "grpc-message"))
@@ -481,6 +484,11 @@ headers_done(NetLink *link)
 	}
 	if (link->is_open)
 		return;
+	if (link->has_origin)
+	{
+		net_link_refuse(link, CODE_PERMISSION_DENIED, "a peer link cannot have an Origin");
+		return;
+	}
 	if (link->dials && link->own.http_status != 200)
 	{
 		end_link(link, CODE_UNKNOWN, "response is not gRPC");
@@ -761,7 +769,8 @@ void
 net_link_refuse(NetLink *link, int grpc_code, const char *text)
 {
 	char code[8], encoded[FIELD_TEXT_MAX];
-	nghttp2_nv headers[4] = {field(":status", "200"), field("content-type", "application/grpc")};
+	nghttp2_nv headers[4] = {field(":status", link->has_origin ? "403" : "200"),
+							 field("content-type", "application/grpc")};
 	size_t length =
 		grpc_message_encode(text, strlen(text), (uint8_t *) encoded, sizeof(encoded) - 1);
 

@@ -1,0 +1,117 @@
+"""No port serves a web page's requests, unless --cors lists its origin [net-10].
+
+test/cluster/origins.py
+"""
+import contextlib
+import http.client
+import shutil
+import subprocess
+
+import grpc
+import pytest
+
+from checkconfig import check_config
+from cluster import Cluster
+from node import PATIENCE, Node, Tls, free_ports, missing, wait_until
+from witness_server import Witness
+
+pytestmark = pytest.mark.slow
+
+FOREIGN = "https://other-site.example"
+PUT = '{"key": "YQ=="}'
+UPGRADE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
+
+
+def request(port, target, origin, body=None, **headers):
+    """Returns the status and Access-Control-Allow-Origin of a request over HTTP/1.1."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
+        connection.request("POST" if body else "GET", target, body, headers | ({} if origin is None else {"Origin": origin}))
+        response = connection.getresponse()
+        return response.status, response.getheader("Access-Control-Allow-Origin")
+
+
+def status_over_http2(url, origin, *options):
+    protocol = "--http2" if url.startswith("https") else "--http2-prior-knowledge"
+    done = subprocess.run([shutil.which("curl") or missing("curl"), "-s", "--noproxy", "*", protocol, "-o", "/dev/null", "-w", "%{http_version} %{http_code}",
+                           "-H", "Origin: " + origin, *options, url], capture_output=True, text=True, timeout=PATIENCE)
+    assert done.stdout.startswith("2 "), done
+    return int(done.stdout[2:])
+
+
+def grpc_code(endpoint, origin):
+    with grpc.insecure_channel(endpoint) as channel:
+        return channel.unary_unary("/etcdserverpb.KV/Put").future(b"\n\x01a", metadata=[("origin", origin)], timeout=PATIENCE).code()
+
+
+def test_default(program):
+    metrics, = free_ports(1)
+    with Node(program, ["--listen-metrics-urls=http://127.0.0.1:%d" % metrics]) as node:
+        for origin in (FOREIGN, "null", "", "http://127.0.0.1:1", "http://127.0.0.1", "http://%s.example" % node.endpoint, "file://" + node.endpoint):
+            assert request(node.client, "/v3/kv/put", origin, PUT) == (403, None), origin
+            assert request(node.client, "/v3/watch", origin, **UPGRADE) == (403, None), origin
+            for port, page in ((node.client, "//version"), (node.peer, "/members"), (metrics, "/metrics")):
+                assert request(port, page, origin) == (403, None), (origin, page)
+        assert grpc_code(node.endpoint, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED
+        assert grpc_code("127.0.0.1:%d" % node.peer, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED
+        assert node.metrics()["etcd_debugging_mvcc_current_revision"] == 1
+        assert request(node.client, "/v3/kv/put", None, PUT) == request(metrics, "/metrics", None) == (200, None)
+        assert grpc_code(node.endpoint, "http://" + node.endpoint) == grpc.StatusCode.OK
+
+
+def test_own_origin(program):
+    """A library names the server as its origin, and so does a page after DNS rebinding."""
+    with Node(program, ["--advertise-client-urls=http://Member.example:2379", "--host-whitelist=*,listed.example"]) as node:
+        for host, status in (("127.0.0.1:1", 101), ("[::1]:1", 101), ("[::1]", 101), ("localhost:1", 101), ("member.example:1", 101), ("listed.example", 101),
+                             ("rebound.example:1", 403), ("localhost.example:1", 403), ("127.0.0.1.example", 403), ("a" * 300, 403)):
+            assert request(node.client, "/v3/watch", "http://" + host, Host=host, **UPGRADE) == (status, None), host
+        assert request(node.client, "/version", "https://127.0.0.1", Host="127.0.0.1")[0] == 403
+
+
+def test_listed(program):
+    with Node(program, ["--cors=https://UI.example:443, http://localhost:3000,https://bare.example,null"]) as node:
+        for origin in ("https://ui.example", "http://localhost:3000", "https://bare.example", "null"):
+            assert request(node.client, "/v3/kv/put", origin, PUT) == (200, origin)
+            assert request(node.client, "/v3/watch", origin, **UPGRADE)[0] == 101
+            assert request(node.peer, "/version", origin) == (200, None)
+        for origin in (FOREIGN, "http://ui.example", "https://ui.example:8443", "http://localhost", "https://ui.example.org", "*"):
+            assert request(node.client, "/v3/kv/put", origin, PUT) == (403, None), origin
+        for value in ("ui.example", "https://", "https://ui.example/", "https://*.example", "https://a.example,,null"):
+            assert "SCHEME://HOST" in check_config(node.argv() + ["--cors=" + value]).stderr, value
+
+
+@pytest.mark.parametrize("flags, line, expected", [(["--cors=*"], "", (200, "*")), ([], "cors: '*'", (200, "*")), ([], "cors:", (403, None))])
+def test_wildcard_with_configuration_file(program, tmp_path, flags, line, expected):
+    """etcd's sample file has an empty "cors"."""
+    with Node(program, start=False) as node:
+        (tmp_path / "config").write_text("data-dir: %s\nlisten-client-urls: http://%s\nlisten-peer-urls: http://127.0.0.1:%d\n%s\n" % (node.data, node.endpoint, node.peer, line))
+        node.argv = lambda: [program, "--strict-security", "--config-file", str(tmp_path / "config"), *flags]
+        node.start()
+        assert request(node.client, "/v3/kv/put", FOREIGN, PUT) == expected
+
+
+def test_http2_with_tls(program, authority):
+    cert, key = authority.issue("server", ip="127.0.0.1")
+    metrics = "https://127.0.0.1:%d" % free_ports(1)[0]
+    with Node(program, ["--cert-file", cert, "--key-file", key, "--listen-metrics-urls=" + metrics, "--cors=https://ui.example"], tls=Tls(authority.cert)) as node:
+        for server, rest in (("https://" + node.endpoint, ["/v3/kv/put", "-d", PUT]), (metrics, ["/metrics"])):
+            for origin, status in ((FOREIGN, 403), ("null", 403), ("https://ui.example", 200), (server, 200)):
+                assert status_over_http2(server + rest[0], origin, "--cacert", authority.cert, *rest[1:]) == status, (server, origin)
+
+
+def test_before_startup(program):
+    """The responder of a member that waits for the others."""
+    with Cluster(program, 3, flags=["--initial-cluster-state=auto"]) as cluster:
+        member = cluster.members["m1"]
+        member.launch()
+
+        def waits():
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                return "waiting" in member.get("/conditions")[1]
+        wait_until(waits, "the responder serves")
+        assert request(member.client, "/livez", None)[0] == request(member.client, "/livez", "http://" + member.endpoint)[0] == 200
+        assert request(member.client, "/livez", FOREIGN)[0] == request(member.peer, "/version", FOREIGN)[0] == 403
+
+
+def test_witness(build, directory):
+    with Witness(build + "/rusd_witness", directory + "/witness") as witness:
+        assert grpc_code(witness.endpoint, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED

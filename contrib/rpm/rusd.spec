@@ -23,7 +23,7 @@ AutoReqProv: no
 Requires: systemd util-linux
 Requires(post): systemd
 Requires(preun): systemd
-Requires(postun): coreutils systemd
+Requires(postun): coreutils sed systemd
 Suggests: rclone
 
 %description
@@ -55,7 +55,10 @@ fi
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || :
 	if [ "$1" != 0 ]; then
-		timeout 60 systemctl try-restart rusd.service rusd-witness.service ||
+		timeout 60 systemctl try-restart rusd-witness.service || :
+		# After a downgrade, the check may be missing.
+		{ [ -x /usr/libexec/rusd/check-unit ] && ! /usr/libexec/rusd/check-unit; } ||
+			timeout 60 systemctl try-restart rusd.service ||
 			echo "rusd.service is not ready yet: see systemctl status rusd" >&2
 	fi
 fi
@@ -67,6 +70,7 @@ fi
 /usr/bin/*
 /usr/lib/systemd/system/*
 /usr/lib/sysusers.d/*
+/usr/libexec/rusd
 /usr/share/bash-completion
 /usr/share/fish
 /usr/share/zsh

@@ -1,4 +1,4 @@
-"""A root password at bootstrap: --root-password-file and ETCD_ROOT_PASSWORD.
+"""A root password: --root-password-file and ETCD_ROOT_PASSWORD.
 
 test/cluster/rootpassword.py
 """
@@ -14,15 +14,19 @@ from typing import Any
 
 import pytest
 
+from checkconfig import check_config
 from cluster import Cluster
-from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, children_of, error_of, wait_until
+from follow import Tools, begins
+from node import PATIENCE, SLOW_DISK, Client, Node, Tls, change_members, check, children_of, error_of, wait_until
 from paste import logged, obey
+from upgrade import LAST, released, restart
 
 pytestmark = pytest.mark.slow
 
 FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
 PASSWORD = "correct horse #battery"
 SET = {"ETCD_ROOT_PASSWORD": PASSWORD}
+ONLY_NEW = "--auto-enable-auth=false"
 NO_USER = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
 WARNING = "authentication is off, and any client has full access"
 CONDITION = 'rusd_condition{condition="auth-disabled"}'
@@ -49,6 +53,12 @@ def check_closed(node: Node) -> None:
         error = error_of(client.put, b"anonymous", b"")
     check(error == NO_USER, "an anonymous put: %s" % (error,))
     check(node.metrics().get(CONDITION, 0) == 0, "a condition is raised")
+
+
+def wait_closed(node: Node) -> None:
+    with connect(node) as client:
+        wait_until(lambda: auth(client, "AuthStatus").enabled and node.metrics().get(CONDITION, 0) == 0, "authentication is on")
+    check_closed(node)
 
 
 def check_open_with_warning(node: Node) -> None:
@@ -129,11 +139,12 @@ def test_stays_set(program: str) -> None:
         check_open_with_warning(node)
 
 
-def test_resumes(program: str) -> None:
+@pytest.mark.parametrize("flags", [[], [ONLY_NEW]], ids=["default", "only-new"])
+def test_resumes(program: str, flags: list[str]) -> None:
     """A client creates the states that a crash between two entries leaves."""
     steps = [("UserAdd", {"name": "root", "password": "first"}), ("RoleAdd", {"name": "root"}), ("UserGrantRole", {"user": "root", "role": "root"})]
     for count in range(len(steps) + 1):
-        with Node(program, FLAGS) as node:
+        with Node(program, FLAGS + flags) as node:
             with connect(node) as client:
                 for method, fields in steps[:count]:
                     auth(client, method, **fields)
@@ -141,20 +152,22 @@ def test_resumes(program: str) -> None:
             node.environment = SET
             node.start()
             check_closed(node)
-            check(accepts(node, "first" if count else PASSWORD), "wrong password after %d steps" % count)
+            check(accepts(node, "first" if count and flags else PASSWORD), "wrong password after %d steps" % count)
 
 
 def test_existing_data(program: str, ctl: str) -> None:
-    """Existing and restored data stay open, with a warning."""
-    with Node(program, FLAGS) as node, Node(program, FLAGS, SET, start=False) as restored:
+    """Restored data is closed.  With --auto-enable-auth=false, existing data stays open with a warning."""
+    with Node(program, FLAGS + [ONLY_NEW]) as node, Node(program, FLAGS, SET, start=False) as restored:
         with connect(node) as client:
             client.put(b"key", b"value")
         snapshot, peer = os.path.join(node.directory, "snapshot"), "http://127.0.0.1:%d" % restored.peer
         for words in (["--endpoints", node.endpoint, "snapshot", "save", snapshot],
                       ["snapshot", "restore", snapshot, "--data-dir", restored.data, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer]):
             subprocess.run([ctl, *words], check=True, capture_output=True)
+        assert "lock out anonymous clients" in check_config(restored.argv(), **SET).stderr
         restored.start()
-        check_open_with_warning(restored)
+        check_closed(restored)
+        assert accepts(restored, PASSWORD)
         node.stop()
         node.environment = SET
         node.start()
@@ -165,15 +178,15 @@ def test_existing_data(program: str, ctl: str) -> None:
         wait_until(lambda: node.metrics().get(CONDITION, 0) == 0, "the condition is cleared")
 
 
-def test_auto_enable(program: str) -> None:
-    """--auto-enable-auth closes existing data, whoever has created root, but respects auth disable."""
+@pytest.mark.parametrize("root", [{"password": "stranger"}, {"options": {"no_password": True}}], ids=["password", "certificate"])
+def test_auto_enable(program: str, root: dict[str, Any]) -> None:
+    """The password closes existing data, whoever has created root and how, but respects auth disable."""
     with Node(program, FLAGS) as node:
         with connect(node) as client:
             client.put(b"key", b"value")
-            auth(client, "UserAdd", name="root", password="stranger")
+            auth(client, "UserAdd", name="root", **root)
             client.call("Maintenance/Alarm", client.message("AlarmRequest", action=ACTIVATE, alarm=NOSPACE, memberID=1))
         node.stop()
-        node.flags.append("--auto-enable-auth")
         node.environment = SET
         node.start()
         check(accepts(node, PASSWORD) and not accepts(node, "stranger"), "the configured password does not apply")
@@ -187,6 +200,61 @@ def test_auto_enable(program: str) -> None:
         check_open_with_warning(node)
 
 
+def test_check_config(program):
+    """It warns only where the default may close existing data."""
+    with Node(program, FLAGS, start=False) as node:
+        def warns(*flags, **variables):
+            done = check_config(node.argv() + list(flags), **variables)
+            assert done.returncode == 0, done.stderr
+            return "lock out anonymous clients" in done.stderr
+
+        assert not warns(**SET) and warns("--initial-cluster-state=existing", **SET)
+        node.start()
+        assert warns(**SET) and not warns() and not warns(ONLY_NEW, **SET) and not warns("--auto-enable-auth", **SET)
+
+
+@pytest.mark.parametrize("flags", [[], ["--auto-enable-auth"], [ONLY_NEW]], ids=["default", "explicit", "only-new"])
+def test_rolling_upgrade(program, ctl, flags):
+    """The default waits for the end of the rollback period, and needs no further restart."""
+    with Cluster(released(LAST), 2, flags=FLAGS) as cluster:
+        cluster.start()
+        cluster.all_write(b"key")
+        members = first, second = list(cluster.members.values())
+        second.environment = SET
+        second.flags += flags
+        restart(cluster, second, program)
+        if flags != ["--auto-enable-auth"]:
+            restart(cluster, first, program)
+            check_open_with_warning(second)
+            assert second.logged(ONLY_NEW if flags else "when the upgrade is finished")
+            cluster.all_write(b"upgraded")
+            obey(ctl, "rusdctl finish-upgrade --command-timeout=%ds --endpoints=%s" % (PATIENCE, first.endpoint), cluster.directory, variable="RUSDCTL_ENDPOINTS")
+        if flags == [ONLY_NEW]:
+            restart(cluster, second, program)
+            check_open_with_warning(second)
+            return
+        for member in members:
+            wait_closed(member)
+            assert accepts(member, PASSWORD)
+
+
+def test_promoted_standby(program, ctl):
+    """The copy of an open cluster is closed at its promotion, and not at some later restart."""
+    tools = Tools(program, ctl, program)
+    with Node(program, FLAGS) as source, Node(program, FLAGS) as standby:
+        with connect(source) as client:
+            client.put(b"key", b"value")
+        with tools.follow([source], [standby]) as command:
+            begins(command)
+        standby.stop()
+        standby.environment = SET
+        standby.launch()
+        standby.tells("until it is promoted", "it does not say why it is open")
+        tools.switch([source], [standby])
+        wait_closed(standby)
+        assert accepts(standby, PASSWORD)
+
+
 def test_file_differs(program: str) -> None:
     """A change on only one side is reported, also after a restart, and changes no password."""
     def reports(expected: int) -> None:
@@ -198,7 +266,7 @@ def test_file_differs(program: str) -> None:
             auth(client, "UserChangePassword", name="root", password=new)
 
     with Node(program, FLAGS, start=False) as node:
-        node.flags += ["--auto-enable-auth", "--root-password-file=" + write_file(node, b"first\n")]
+        node.flags += ["--root-password-file=" + write_file(node, b"first\n")]
         node.start()
         check_closed(node)
         write_file(node, b"hunter2\n")
@@ -225,7 +293,7 @@ def test_file_differs(program: str) -> None:
 
 def test_forced_and_joined(program: str) -> None:
     """Neither a member that joins an open cluster nor a forced one hides that its password is unused."""
-    with Cluster(program, 2, flags=FLAGS) as cluster:
+    with Cluster(program, 2, flags=FLAGS + [ONLY_NEW]) as cluster:
         first, joiner = cluster.members.values()
         first.everybody = {first.name: first.routed}
         cluster.start([first])
@@ -241,6 +309,10 @@ def test_forced_and_joined(program: str) -> None:
         first.flags.append("--force-new-cluster")
         first.start()
         check_open_with_warning(first)
+        first.stop()
+        first.flags.remove(ONLY_NEW)
+        first.start()
+        check_closed(first)
 
 
 def test_with_configuration_file(program: str) -> None:
@@ -257,6 +329,33 @@ def test_with_configuration_file(program: str) -> None:
             node.start()
             check_closed(node)
             check(accepts(node, PASSWORD), "the password does not work")
+
+
+def test_empty_password(program, ctl, authority):
+    """It never logs in, even if the previous release has stored its hash [auth-8].  A certificate still does."""
+    cert, key = authority.issue("server", ip="127.0.0.1")
+    flags = FLAGS + ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"]
+    with Node(released(LAST), flags, SET, tls=Tls(authority.cert, *authority.issue("root"))) as node:
+        def run(user, *words):
+            files = authority.issue(user)
+            return subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--cacert", authority.cert, "--cert", files[0], "--key", files[1],
+                                   "--dial-timeout=%ds" % PATIENCE, "--command-timeout=%ds" % PATIENCE, *words], input="", capture_output=True, text=True)
+
+        assert run("root", "user", "add", "stored:").returncode == 0
+        node.stop()
+        node.program = os.path.abspath(program)
+        node.start()
+        assert run("root", "user", "add", "added", "--interactive=false").returncode == 0
+        assert "will need a client certificate" in run("root", "user", "add", "root:").stderr
+        assert "empty password" in run("root", "user", "passwd", "root", "--interactive=false").stderr
+        with contextlib.closing(Client(node.endpoint, tls=node.tls)) as client:
+            assert error_of(lambda: auth(client, "UserChangePassword", name="root")) == ("INVALID_ARGUMENT", "rusd: the new password is empty, and could never log in")
+            for user in ("stored", "added"):
+                assert "authentication failed" in error_of(client.log_in, user, "")[1]
+                assert run(user, "user", "get", user).returncode == 0
+                auth(client, "UserChangePassword", name=user, password="set")
+                assert run(user, "--user=%s:set" % user, "user", "get", user).returncode == 0
+            client.log_in("root", PASSWORD)
 
 
 def test_stray_space(program):
@@ -283,6 +382,7 @@ def test_bad_settings(program: str) -> None:
         refused({"ETCD_ROOT_PASSWORD_FILE": os.path.join(node.directory, "missing")}, "No such file or directory")
         refused({"ETCD_ROOT_PASSWORD_FILE": node.directory}, "Is a directory")
         refused({"ETCD_ROOT_PASSWORD": ""}, "is empty")
+        refused({"ETCD_AUTO_ENABLE_AUTH": "true"}, "there is none")
         refused({"ETCD_ROOT_PASSWORD_FILE": ""}, "the path is empty")
         refused({"ETCD_CONFIG_FILE": write_file(node, b"data-dir: %s\nroot-password-file:\n" % node.data.encode())}, "the path is empty")
         refused({"RUSD_ROOT_PASSWORD": "hunter2" * 100}, "longer than 72 bytes")

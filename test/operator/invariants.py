@@ -229,9 +229,7 @@ def write_everywhere(world: World) -> list[Ack]:
 
 def check_closed(world: World, machine: Machine) -> None:
     if "password" in world.setup and machine.accepts_anonymous_put():
-        # A backup or a survivor can predate the creation of root.  rusd then reports a condition.
-        if not world.has_overridden or machine.is_ok():
-            raise Violation("open", "%s has a root password, but accepts an anonymous write" % machine.name)
+        raise Violation("open", "%s has a root password, but accepts an anonymous write" % machine.name)
 
 
 def check_content(world: World, ack: Ack) -> None:

@@ -8,8 +8,10 @@
 
 #include "api/auth/rootpassword.h"
 #include "api/auth/token.h"
+#include "base/port/largestatic.h"
 #include "base/utils/configcheck.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/startup/discovery.h"
 #include "monitoring/tracing/tracer.h"
 #include "network/tls/contexts.h"
@@ -24,6 +26,20 @@ settings_load(void)
 		   tokens_configure() == RUSD_OK;
 }
 
+/* A running member may own the store, so the check cannot see whether authentication is on. */
+static void
+warn_of_auto_auth(void)
+{
+	if (root_password_hash() == NULL || config_is_set("auto-enable-auth"))
+		return;
+	if (strcmp(config.initial_cluster_state, "new") == 0 && !config.restore_from_archive &&
+		datadir_classify(config.data_dir, config.wal_dir, LARGE_STATIC(DirFacts)) == DIR_EMPTY)
+		return;
+	log_warn("if authentication is off in the existing data, the root password will turn it on and "
+			 "lock out anonymous clients: confirm this with --auto-enable-auth, or prevent it with "
+			 "--auto-enable-auth=false");
+}
+
 /* [pm-13] */
 bool
 settings_check(void)
@@ -35,6 +51,7 @@ settings_check(void)
 	is_valid = logging_check() && settings_load() && tls_contexts_check() && bootstrap_check();
 	if (tracer_configure())
 		tracer_security_load(&security, false);
+	warn_of_auto_auth();
 	config_print_settings();
 	if (root_password_hash() != NULL && *config.root_password_file == '\0')
 		printf("root-password=(not shown)  # variable\n");

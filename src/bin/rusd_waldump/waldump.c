@@ -306,6 +306,8 @@ json_auth(const EntryBody *body)
 		printf(",\"type\":%" PRId32, auth.option);
 	if ((auth.flags & AUTH_REPLACES_ALL) != 0)
 		printf(",\"replaces_all\":true");
+	if ((auth.flags & AUTH_ALLOWS_PASSWORD) != 0)
+		printf(",\"allows_password\":true");
 	if (auth.action == AUTH_ROLE_PERMIT || auth.action == AUTH_ROLE_FORBID)
 	{
 		json_bytes("key", auth.second);

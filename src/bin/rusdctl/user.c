@@ -27,7 +27,7 @@ ask_new_password(const char *user, bool is_interactive)
 {
 	const char *password;
 
-	/* A script may want an empty password, and gives it by an empty line or no line at all. */
+	/* Scripts create users for certificates with an empty line, or no line at all. */
 	if (!is_interactive && !isatty(STDIN_FILENO))
 	{
 		password = user_take_line(STDIN_FILENO);
@@ -443,6 +443,10 @@ user_run_add(int argc, char **argv)
 	}
 	else
 		request.password = unchanged(ask_new_password(request.name, is_interactive));
+	/* Otherwise "auth enable" would lock everybody out without notice. */
+	if (!no_password && *request.password == '\0' && strcmp(request.name, "root") == 0)
+		ctl_complain(
+			"Warning: the password is empty: root will need a client certificate to log in");
 	return user_change(&user_add_method, &request.base, "USER", request.name,
 					   ctl_printf("User %s created", request.name));
 }
@@ -509,6 +513,8 @@ run_passwd(int argc, char **argv)
 
 	request.name = name_argument(argc, argv, "user", "passwd");
 	request.password = unchanged(ask_new_password(request.name, is_interactive));
+	if (*request.password == '\0')
+		ctl_fail(EXIT_BAD_ARGS, "empty password");
 	return user_change(&user_passwd_method, &request.base, "USER", request.name,
 					   "Password updated");
 }

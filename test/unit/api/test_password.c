@@ -128,7 +128,8 @@ hashes_of_others(void **state)
 	begin_backend(shm, &backend);
 	for (size_t i = 0; i < lengthof(known); i++)
 	{
-		assert_int_equal(check(&backend, text(known[i].password), known[i].hash), RUSD_OK);
+		assert_int_equal(check(&backend, text(known[i].password), known[i].hash),
+						 *known[i].password != '\0' ? RUSD_OK : RUSD_AUTH_FAILED); /* [auth-8] */
 		assert_int_equal(check(&backend, text("U*V"), known[i].hash), RUSD_AUTH_FAILED);
 	}
 	hasher_destroy(backend.hasher);

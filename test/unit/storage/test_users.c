@@ -129,6 +129,7 @@ model_user(AuthModel *model, const Request *r, uint64_t index)
 			*user = (ModelUser){.exists = false};
 			return RUSD_OK;
 		case AUTH_USER_PASSWORD:
+			user->no_password &= (r->flags & AUTH_ALLOWS_PASSWORD) == 0;
 			if (!user->no_password)
 				user->hash = r->second;
 			user->tokens_after = index;
@@ -178,7 +179,7 @@ model_permit(ModelRole *role, const Request *r)
 	uint32_t first = 0;
 	uint32_t end;
 
-	if (r->flags == AUTH_REPLACES_ALL && model_replace_all(role, r))
+	if ((r->flags & AUTH_REPLACES_ALL) != 0 && model_replace_all(role, r))
 		return;
 	while (first < role->count &&
 		   bytes_order(key_of(role->permissions[first].key), key_of(r->second)) < 0)
@@ -377,7 +378,7 @@ random_request(Fixture *fixture)
 		.name = (uint32_t) random_below(fixture, NAMES),
 		.second = (uint32_t) random_below(fixture, KEYS),
 		.third = (uint32_t) random_below(fixture, KEYS),
-		.flags = random_below(fixture, 2) == 0 ? AUTH_REPLACES_ALL : 0};
+		.flags = (uint32_t) random_below(fixture, (AUTH_REPLACES_ALL | AUTH_ALLOWS_PASSWORD) + 1)};
 }
 
 static Status

@@ -106,7 +106,9 @@ password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES
 	char setting[CRYPT_GENSALT_OUTPUT_SIZE], made[PASSWORD_HASH_BYTES];
 	Status status = RUSD_INVALID;
 
-	if (strnlen(hash, PASSWORD_HASH_BYTES) == PASSWORD_HASH_BYTES - 1 && memcmp(hash, "$2", 2) == 0)
+	/* [auth-8] */
+	if (*secret != '\0' && strnlen(hash, PASSWORD_HASH_BYTES) == PASSWORD_HASH_BYTES - 1 &&
+		memcmp(hash, "$2", 2) == 0)
 	{
 		memcpy(setting, hash, PASSWORD_HASH_BYTES);
 		setting[MINOR] = PREFIX[MINOR];
@@ -118,8 +120,8 @@ password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES
 				   ? RUSD_OK
 				   : RUSD_AUTH_FAILED;
 	/*
-	 * There is no valid hash, for example because the user does not exist.  This refusal must take
-	 * as long as a real comparison, so that its time does not show the reason.
+	 * The password is empty, or there is no valid hash, as for an unknown user.  This refusal must
+	 * take as long as a real comparison, so that its time does not show the reason.
 	 */
 	status = password_hash(secret, cost, NULL, made);
 	return status == RUSD_OK ? RUSD_AUTH_FAILED : status;

@@ -1,6 +1,6 @@
 /*
  * rootpassword.c
- *	  Reads the root password for a new cluster, and keeps only its hash.
+ *	  Reads the root password, and keeps only its hash.
  *
  * The password is no parameter, so that nothing which shows or copies parameters ever has it.
  * consensus/rootauth.c uses the hash.
@@ -150,7 +150,7 @@ root_password_load(bool allows_empty_path)
 	else if (text.source == NULL && has_empty_path() && !allows_empty_path && !allows_no_password())
 		text = (PasswordText){.source = "--root-password-file",
 							  .error = "the path is empty: name a file, or remove the setting"};
-	else if (text.source == NULL && config.auto_enable_auth)
+	else if (text.source == NULL && config.auto_enable_auth && config_is_set("auto-enable-auth"))
 		text = (PasswordText){.source = "--auto-enable-auth",
 							  .error = "there is none: set --root-password-file"};
 	if (text.source != NULL && text.error == NULL)

@@ -3,8 +3,8 @@
  *	  Reports a --root-password-file that does not hold root's password.
  *
  * Changing the file changes no password: the old one stays valid, and tools that log in with the
- * file fail.  This is checked only with --auto-enable-auth.  Without that flag the file serves only
- * the bootstrap, and may be outdated on purpose.
+ * file fail.  With --auto-enable-auth=false the file serves only the bootstrap and may be outdated on
+ * purpose, so it is not checked.
  *
  * Runs in the collector, which may open files, and for which nothing waits.
  *

@@ -1,6 +1,6 @@
 /*
  * rootpassword.h
- *	  The root password for a new cluster, from --root-password-file or ETCD_ROOT_PASSWORD.
+ *	  The root password, from --root-password-file or ETCD_ROOT_PASSWORD.
  *
  * src/include/api/auth/rootpassword.h
  */

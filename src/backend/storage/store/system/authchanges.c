@@ -110,6 +110,8 @@ auth_user_password(AuthChange *change, Status *verdict)
 
 	if (status != RUSD_OK || *verdict != RUSD_OK)
 		return status;
+	if ((change->entry.flags & AUTH_ALLOWS_PASSWORD) != 0)
+		user.no_password = false;
 	/* The new password is ignored if the user was created without one (AUTH-14). */
 	if (!user.no_password)
 		user.hash = change->entry.second;

@@ -18,7 +18,8 @@ from witness_server import Witness
 pytestmark = pytest.mark.slow
 
 FOREIGN = "https://other-site.example"
-PUT = '{"key": "YQ=="}'
+# Longer than an HTTP/2 window, so that the client is still sending when its headers have arrived.
+PUT = '{"key": "YQ==", "value": "%s"}' % ("A" * 100000)
 UPGRADE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 

@@ -393,22 +393,19 @@ grpc_headers_done(NetStream *stream)
 		stream_reset(stream, NGHTTP2_PROTOCOL_ERROR);
 		return;
 	}
-	if (origin_is_refused(&session->limits, stream->origin, stream->authority))
-	{
-		grpc_fail(stream, "403", CODE_PERMISSION_DENIED, FOREIGN_ORIGIN, strlen(FOREIGN_ORIGIN));
-		return;
-	}
 	if (!grpc_type_is_good(stream->content_type) || session->limits.no_grpc)
 	{
 		stream->is_http = session->limits.http_over_h2;
 		/* Any request to the gateway may be a watch or a lock. */
 		if (stream->is_http)
 			stream_mark_long_lived(stream);
-		else
+		else if (!grpc_refuse_origin(stream))
 			fail_quoted(stream, "415", CODE_INVALID_ARGUMENT, "invalid gRPC request content-type ",
 						stream->content_type, "");
 		return;
 	}
+	if (grpc_refuse_origin(stream))
+		return;
 	if (stream->timeout_text.data != NULL)
 		timeout =
 			grpc_timeout_parse(stream->timeout_text.data, stream->timeout_text.length, &timeout_ns);

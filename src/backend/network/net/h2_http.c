@@ -57,6 +57,9 @@ h2_http_remote_end(NetStream *stream)
 	stream->remote_closed = true;
 	if (stream->deaf || stream->ticket.waits)
 		return;
+	/* After the body, because some clients discard a response that a stream reset follows. */
+	if (grpc_refuse_origin(stream))
+		return;
 	http = arena_zalloc(&stream->call.arena, sizeof(*http));
 	if (http == NULL)
 	{

@@ -122,9 +122,6 @@ take_head(Http1 *http1)
 	http1->no_body = strcmp(head->method, "HEAD") == 0;
 	http1->in_body = true;
 	http1_body_begin(&http1->framing, head);
-	if (origin_is_refused(&http1->session->limits, http1_field(head->fields, "origin"),
-						  (Bytes){(const uint8_t *) head->host, strlen(head->host)}))
-		return http1_request_refuse(http1, "403 Forbidden: " FOREIGN_ORIGIN);
 	if (head->length > http1->session->limits.body_max && !head->chunked)
 		return http1_request_refuse(http1, BODY_TOO_LARGE);
 	if (head->expects_continue && !http1_add_out(http1, go_on, sizeof(go_on) - 1))
@@ -176,6 +173,11 @@ http1_parse(Http1 *http1, const uint8_t *data, size_t length, size_t *taken)
 	if (status == RUSD_OK)
 		status = take_body(http1, &input);
 	*taken = length - input.length;
+	/* After the body, because closing a socket with unread input can destroy the response. */
+	if (status == RUSD_OK &&
+		origin_is_refused(&http1->session->limits, http1_header(&http1->request, "origin"),
+						  http1_header(&http1->request, "host")))
+		return http1_request_refuse(http1, "403 Forbidden: " FOREIGN_ORIGIN);
 	return status;
 }
 

@@ -280,7 +280,8 @@ parts_unmarked(const Parts *parts)
 
 /*
  * [archive-19]  Returns the cluster's level before this entry, or 0 while the applier is too far
- * behind to know it.  The applier may also be ahead, so its level alone would differ between members.
+ * behind to know it.  The applier may also be several raises ahead, so its level alone would differ
+ * between members.  Levels below LEVEL_IN_PARTS are not told apart.
  */
 static uint32_t
 level_before(Shm *shm, uint64_t index)
@@ -290,8 +291,9 @@ level_before(Shm *shm, uint64_t index)
 
 	shm_root_read(shm, &root);
 	level = atomic_load(&shm->root->level);
-	if (index <= atomic_load(&shm->root->level_index))
-		return atomic_load(&shm->root->previous_level);
+	for (uint32_t each = LEVEL_IN_PARTS; each <= Min(level, RUSD_LEVEL); each++)
+		if (index <= atomic_load(&shm->root->level_indexes[each - LEVEL_IN_PARTS]))
+			return each - 1;
 	return level == RUSD_LEVEL || root.applied_index + 1 >= index ? level : 0;
 }
 

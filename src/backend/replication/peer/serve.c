@@ -145,7 +145,9 @@ peer_can_read_store(const PeerHello *hello)
 
 	shm_root_read(my_shm, &root);
 	return hello->level >= RUSD_LEVEL ||
-		   (level >= LEVEL_OLDEST && root.applied_index >= atomic_load(&my_shm->root->level_index));
+		   (level >= LEVEL_OLDEST &&
+			root.applied_index >=
+				atomic_load(&my_shm->root->level_indexes[LEVEL_OLDEST - LEVEL_IN_PARTS]));
 }
 
 void

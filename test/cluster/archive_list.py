@@ -177,7 +177,7 @@ def test_reads_little_of_a_large_archive(program, top):  # noqa: F811
     assert revisions(listing(program, archive, status=7)["histories"][0]) == [(15, 17, True)]
 
 
-@pytest.mark.parametrize("commit", [None, pytest.param("f6b53d1", marks=pytest.mark.long), pytest.param(LAST, marks=pytest.mark.long)])
+@pytest.mark.parametrize("commit", [None, pytest.param(LAST, marks=pytest.mark.long)])
 def test_histories(program, top, commit):  # noqa: F811
     server, bucket = released(commit) if commit else program, top / "flat"
     archive = "--archive-remote=%s" % bucket

@@ -15,7 +15,6 @@ import recovery
 from auto import AUTO, Pods, lose_volume, page, waits
 from node import PATIENCE, error_of, wait_until
 from recovery import BUMP, RESTORE, content, started
-from upgrade import released
 
 pytestmark = pytest.mark.slow
 
@@ -272,19 +271,3 @@ def test_promotion_after_a_restore_bumps(site, primary):
     seen = standby.save(b"key-again")
     keys, header = standby.come_back()
     assert keys == [b"key-1", b"key-again"] and header.revision >= seen + BUMP
-
-
-def test_unmarked_standby_is_not_restored(site, primary, program):
-    standby = site(1, RESTORE)
-    standby.seed.program = released("f6b53d1")
-    standby.begin(1)
-    standby.backed_up(1)
-    replicate(primary, standby, "key-1")
-    back_up(standby)
-    standby.seed.stop()
-    standby.launch(standby.seed)
-    replicate(primary, standby, "key-2")
-    standby.lose_all()
-    standby.seed.program = program
-    standby.launch(standby.seed)
-    waits(standby.seed, "it is a standby's")

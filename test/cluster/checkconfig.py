@@ -126,9 +126,9 @@ def test_safe_next_to_a_running_member(program, directory):
 
 
 @pytest.mark.parametrize("moment", ["2026-02-30T00:00:00Z", "2026-10-25 02:30:00", "2026-03-29T02:30:00", "2026-12-21T13:03:61Z", "2026-12-21T13:03:20+25:99"])
-def test_times_of_earlier_versions_only_warn(program, moment):
+def test_impossible_times_are_refused(program, moment):
     checked = check_config([program, AUTO.strip(), "--restore-from-archive", "--restore-source=a:b", "--restore-to-time=" + moment], TZ="CET-1CEST,M3.5.0,M10.5.0/3")
-    assert settings(checked)["restore-to-time"][1].endswith("a restore would fail") and "correct or remove" in checked.stderr
+    assert checked.returncode == 1 and "--restore-to-time must be a time" in checked.stderr and moment in checked.stderr
 
 
 def settings(checked):

@@ -35,11 +35,6 @@ def in_use(client):
     return client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
 
 
-def await_compression(node):
-    """A new cluster raises its feature level shortly after it starts."""
-    wait_until(lambda: ctl(node, "finish-upgrade").returncode == 0, "the feature level has risen")
-
-
 def ctl(node, *words):
     return subprocess.run([node.program + "ctl", "--endpoints", node.endpoint, *words], capture_output=True, text=True, timeout=SLOW_DISK)
 
@@ -50,7 +45,6 @@ def test_mixed_members(server):
         plain[0].flags.append("--value-compression=false")
         plain[1].flags.append("--quota-mode=etcd")
         cluster.start()
-        await_compression(compressing)
         values = {b"k%03d" % n: text(1000 - n, 5000) for n in range(100)} | {b"large": (text(0, 10000) * 30)}
         with connect(compressing) as client:
             for key, value in values.items():
@@ -82,7 +76,6 @@ def test_mixed_members(server):
 def test_full_store_restores_into_its_quota(server):
     flags = ["--quota-backend-bytes=%d" % QUOTA]
     with Node(server, flags) as old, Node(server, flags, start=False) as new, connect(old) as client:
-        await_compression(old)
         numbers = itertools.count()
         while in_use(client) < QUOTA * 0.93:
             puts = [{"request_put": {"key": b"k%06d" % (n * 7919 % 100003), "value": text(n, 4000)}} for n in itertools.islice(numbers, 20)]
@@ -110,7 +103,6 @@ def test_corrupt_frame_in_a_valid_page(server):
     """This is what a fault in memory leaves, before the page gets its checksum."""
     value = text(1, 2000)
     with Node(server) as node:
-        await_compression(node)
         with connect(node) as client:
             client.put(b"victim", value)
             client.put(b"intact", text(2, 2000))
@@ -144,7 +136,6 @@ def test_backup_larger_than_the_archive_backlog(server):
         command = "case %f in *.db) mkdir {0}/first || mkdir {0}/second || exec cp %p {0}/%f; false;; esac".format(place)
         node.flags = ["--quota-backend-bytes=16MiB", "--archive-command=" + command, "--archive-timeout=1s", "--archive-keep-size=64MiB"]
         node.start()
-        await_compression(node)
         with connect(node) as client:
             for n in range(65):
                 client.put(b"k%d" % n, bytes(1 << 20))

@@ -245,7 +245,7 @@ def test_changed_over(program: str) -> None:
             server.stop()
             server.make_earlier()
             server.lives()
-            check(not os.path.exists(os.path.join(server.data, keeps_etcd_out)), "an earlier version could not move the log")
+            check(os.path.exists(os.path.join(server.data, keeps_etcd_out)), "etcd would remove the log once it is moved")
             if has_disk:
                 os.rename(server.data, disk)
                 os.makedirs(server.stored)

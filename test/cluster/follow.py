@@ -21,8 +21,8 @@ from cluster import Cluster
 from content import ROOT, fill, permit_in_parts, questions, use_both_parts
 from node import PATIENCE, TOP, Client, Node, check, children_of, error_of, missing, standing_still, wait_until
 from paste import obey_rusdctl, quoted
+from regrant import node_of_level_18
 from running import Running
-from upgrade import LEVEL_18, released
 from writers import Writers, hashes_agree
 
 pytestmark = pytest.mark.slow
@@ -127,10 +127,12 @@ def test_everything_comes(tools: Tools) -> None:
 
 
 @pytest.mark.parametrize("tools", [pytest.param("rusd", marks=pytest.mark.smoke), FROM_ETCD], indirect=True)
-def test_permitted_in_parts(tools: Tools) -> None:
+def test_permitted_in_parts(tools: Tools, directory: str) -> None:
     """Two permissions of a role for the same range still give what both gave."""
-    with Node(released(LEVEL_18) if tools.old == tools.server else tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
-        permit_in_parts(tools.ctl, old)
+    is_etcd = tools.old != tools.server
+    with Node(tools.old, ["--bcrypt-cost=4"]) if is_etcd else node_of_level_18(tools.server, directory) as old, Node(tools.server) as new:
+        if is_etcd:
+            permit_in_parts(tools.ctl, old)
         tools.switch([old], [new], *ROOT)
         use_both_parts(tools.ctl, new)
 

@@ -1,7 +1,5 @@
 """A store that has reached its quota goes on serving what exists, cleans itself, and takes new keys again without a command.
 
-It begins at level 7 of the cluster.  A program that does not announce this level is not tested.
-
 test/cluster/full.py
 """
 from __future__ import annotations

@@ -131,7 +131,7 @@ def test_two_volumes_lost(program: str, leads: bool, runs: bool, new_writes: int
 
 
 def test_two_incomplete_bootstraps(program: str) -> None:
-    """Neither cluster has had all its members, so neither has a history id or tagged terms."""
+    """Neither cluster has had all its members, so neither has a history id."""
     with Cluster(program, 3) as cluster:
         first, second, third = cluster.members.values()
         cluster.start([first, second])

@@ -92,7 +92,7 @@ class Store:
     def await_archive(self, source):
         value = str(self.revision())
         self.client.put(b"archived", value.encode())
-        wait_until(lambda: any(change[3] == value for change in self.changes(source, "--key=archived")), "the archive catches up", every=0.3)
+        wait_until(lambda: any(change[3] == value for change in self.changes(source, "--exact-key=archived")), "the archive catches up", every=0.3)
 
 
 def actions(plan):
@@ -212,7 +212,7 @@ def test_archive_by_time_and_beyond_its_end(ctl, program, tmp_path, is_remote):
         store.await_archive(source)
 
         assert len(store.changes(source, "--prefix=jobs/1")) == 4
-        put, delete = store.changes(source, "--key=jobs/1", "--times")
+        put, delete = store.changes(source, "--exact-key=jobs/1", "--times")
         assert (put[2:], delete[2:]) == (["PUT", "jobs/1", "secret 1"], ["DELETE", "jobs/1", ""])
         put_at, deleted_at = (datetime.datetime.strptime(change[0], "%Y-%m-%dT%H:%M:%S%z") for change in (put, delete))
         assert put_at.timestamp() <= second < deleted_at.timestamp() <= time.time()

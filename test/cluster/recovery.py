@@ -291,21 +291,6 @@ def test_target_time_expires(site):
     assert pods.seed.logged("more than an hour")
 
 
-def test_impossible_time_prevents_only_the_restore(site):
-    pods = started(site, RESTORE)
-    pods.save(b"key-1")
-    pods.seed.stop()
-    pods.seed.flags.append("--restore-to-time=2026-02-30T00:00:00Z")
-    pods.begin(1)
-    assert pods.state()[0] == [b"key-1"] and pods.seed.logged("correct or remove --restore-to-time")
-    pods.lose_all()
-    pods.launch(pods.seed)
-    waits(pods.seed, "February 2026 has 28 days")
-    assert not pods.seed.logged("restoring from the archive")
-    pods.seed.flags.pop()
-    assert pods.come_back()[0] == [b"key-1"]
-
-
 def test_never_starts_empty(site):
     pods = started(site)
     pods.save(b"key-kept")

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from auto import page
 from checkconfig import check_config
 from cluster import Cluster
 from follow import Tools, begins
@@ -398,7 +399,7 @@ def test_bad_settings(program: str) -> None:
 def test_members_disagree(program: str) -> None:
     """No client is served early, and one password wins [consensus-21].
 
-    A request waits at a majority whose third member is late, and one of the two crashes meanwhile.
+    A request waits at the first member, and the second one crashes during its start.
     """
     with Cluster(program, 3, flags=FLAGS) as cluster:
         first, second, late = members = list(cluster.members.values())
@@ -407,15 +408,17 @@ def test_members_disagree(program: str) -> None:
         for member in members:
             member.environment = {"ETCD_ROOT_PASSWORD": member.name + "\n"}
         first.launch()
-        second.launch()
-        first.tells("until all members of the new cluster have started", "it does not say what it waits for")
-        check((probes.get("/livez")[0], probes.get("/readyz")[0]) == (200, 503), "wrong probes while it waits")
+        wait_until(lambda: page(probes, "/livez")[0] == 200, "the first member is live")
+        check(probes.get("/readyz")[0] == 503, "it is ready without a majority")
         with connect(first) as client:
             # gRPC abandons a connection attempt after 20 s, and the other members may need longer to start.
             early = client.unary("KV/Put").future(client.message("PutRequest", key=b"early"), timeout=SLOW_DISK, wait_for_ready=True)
+            second.launch()
+            second.tells("starting a new cluster", "the second member starts")
             second.stop(signal.SIGKILL)
-            cluster.start([second, late])
+            cluster.start([second])
             error = error_of(early.result)
+        cluster.start([late])
         check(error == NO_USER, "the first request: %s" % (error,))
         for member in members:
             check_closed(member)

@@ -109,7 +109,7 @@ class Operator:
         world, origin = self.world, self.world.setup.get("from")
         first = [world.machines[name] for name in world.intended]
         for machine in first:
-            machine.program = "etcd" if origin == "etcd" else os.path.join(world.options.old_programs, "rusd") if origin else world.server
+            machine.program = "etcd" if origin == "etcd" else world.options.old_server if origin else world.server
             invariants.note_signs(world, machine)
             machine.launch()
         invariants.check_started(world, first)

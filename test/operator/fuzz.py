@@ -53,11 +53,11 @@ def clear_environment() -> None:
 
 
 def options_for(server: str, old: str | None, slowdown: int) -> Options:
-    return Options(os.path.dirname(os.path.abspath(server)), os.path.dirname(os.path.abspath(old)) if old else None, slowdown)
+    return Options(os.path.dirname(os.path.abspath(server)), os.path.abspath(old) if old else None, slowdown)
 
 
 def plan_for(seed: int, options: Options) -> Plan:
-    return generate(seed, shutil.which("etcd") is not None, options.old_programs is not None, shutil.which("rclone") is not None)
+    return generate(seed, shutil.which("etcd") is not None, options.old_server is not None, shutil.which("rclone") is not None)
 
 
 def perform(world: World, plan: Plan, done: list[str]) -> None:
@@ -144,7 +144,7 @@ def shrunk(pool: concurrent.futures.Executor, arguments: argparse.Namespace, opt
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--server", required=True, help="rusd; rusdctl, rusd_waldump and rusd_witness must be next to it")
-    parser.add_argument("--old", help="rusd of an earlier version, from which some seeds upgrade")
+    parser.add_argument("--old", help="rusd of the last release, from which some seeds upgrade")
     parser.add_argument("--first", type=int, help="the first seed (default: a random one)")
     parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, help="start seeds for this long instead")

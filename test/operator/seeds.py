@@ -14,6 +14,7 @@ import fuzz
 from node import check, missing
 from plan import Plan
 from tiers import seed_ranges
+from upgrade import LAST, released
 
 pytestmark = pytest.mark.plain
 
@@ -40,6 +41,15 @@ def test_plan(program, directory, steps):
     fuzz.clear_environment()
     plan = Plan.parse(steps)
     outcome = fuzz.run(fuzz.options_for(program, None, SLOWDOWN), plan, directory)
+    check(not outcome.violation, outcome.violation and outcome.report())
+
+
+@pytest.mark.slow
+def test_upgrade(program, directory):
+    fuzz.clear_environment()
+    plan = Plan.parse("members=3 state=auto from=old archive=yes: write; stop m1; start m1; write; crash m2; start m2; write; stop m3; start m3; "
+                      "wipe m1; write; finish-upgrade; write; audit")
+    outcome = fuzz.run(fuzz.options_for(program, released(LAST), SLOWDOWN), plan, directory)
     check(not outcome.violation, outcome.violation and outcome.report())
 
 

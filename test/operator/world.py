@@ -32,7 +32,7 @@ T = TypeVar("T")
 @dataclass
 class Options:
     programs: str               # the directory with rusd and its tools
-    old_programs: str | None
+    old_server: str | None
     slowdown: int               # multiplies the election timeout and the operator's waits
     patience: float = PATIENCE  # seconds for something that must happen
 

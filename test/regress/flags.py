@@ -217,12 +217,6 @@ def test_table() -> None:
         check(found, "%s: there is no test %s" % (flag, test))
 
 
-@pytest.mark.parametrize("argument", ["--restore", "--changes", "--hashkv", "--export", "--verify", "--salvage", "--undo-takeover"])
-def test_called_by_old_rusdctl(program: str, argument: str) -> None:
-    done = subprocess.run([program, argument, "file"], capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == 1 and "rusdctl is older than the installed rusd" in done.stderr
-
-
 def test_stray_spaces_in_secret_files(program: str, tmp_path) -> None:
     secrets = peer, jwt = tmp_path / "peer", tmp_path / "jwt"
     for path in secrets:

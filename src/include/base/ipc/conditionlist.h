@@ -26,7 +26,7 @@ RUSD_CONDITION(REPAIRING_WAL, "repairing-wal", UNREADY, NONE, "repairing the WAL
 RUSD_CONDITION(REPAIR_NO_SOURCE, "repair-no-source", UNREADY, NONE, "the repair is waiting for a member with intact data: start one, or run rusdctl salvage; the server log has the command")
 RUSD_CONDITION(REPAIR_NO_SPACE, "repair-no-space", UNREADY, NONE, "the repair is waiting for disk space for a second copy of the data; free or add space, but keep the data directory")
 RUSD_CONDITION(REPAIR_NO_QUORUM, "repair-no-quorum", UNREADY, NONE, "the repair is waiting for a leader, which only members with an intact WAL can elect: start all members")
-RUSD_CONDITION(REPAIR_DISABLED, "repair-disabled", UNREADY, NONE, "automatic repair requires another member, feature level 15 and --corrupt-mend: replace this member after rusdctl set-aside, or run rusdctl salvage if none is intact; see the server log")
+RUSD_CONDITION(REPAIR_DISABLED, "repair-disabled", UNREADY, NONE, "automatic repair requires another member and --corrupt-mend: replace this member after rusdctl set-aside, or run rusdctl salvage if none is intact; see the server log")
 RUSD_CONDITION(HISTORY_MISMATCH, "history-mismatch", WARNING, MEMBER, "history mismatch: a peer has unrelated data; it is refused, and either side may have the only copy of some writes: see doc/disaster-recovery.md")
 RUSD_CONDITION(WITNESS_NOT_FENCED, "witness-not-fenced", WARNING, NONE, "witness not fenced: keep the former members stopped, because they could still win its vote")
 RUSD_CONDITION(WITNESS_FENCED, "witness-fenced", WARNING, NONE, "the witness is fenced: a member was started with --force-new-cluster; it no longer votes in this cluster: see Messages in doc/reference/witness.md")

@@ -150,6 +150,25 @@ peer_can_read_store(const PeerHello *hello)
 				atomic_load(&my_shm->root->level_indexes[LEVEL_OLDEST - LEVEL_IN_PARTS]));
 }
 
+static Status
+begin_sending(Serve *serve, PageAccess *access, const PeerHello *hello)
+{
+	Status status;
+
+	if (!peer_can_read_store(hello))
+		return RUSD_LEVEL_TOO_LOW;
+	serve->pack = transfer_pack_create(PEER_CHUNK_BYTES);
+	if (serve->pack == NULL)
+		return RUSD_NO_MEMORY;
+	do
+	{
+		/* Makes wait_a_while() sleep for a millisecond. */
+		bucket_take(&serve->bucket, clock_os.monotonic_ns(&clock_os), 0, NS_PER_MS, NS_PER_MS);
+		status = transfer_send_create(access, &hello->base, &serve->send);
+	} while (status == RUSD_AGAIN && wait_a_while(serve));
+	return status;
+}
+
 void
 peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received, const bool *has_ended)
 {
@@ -157,25 +176,14 @@ peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received, const b
 	PeerFrame report = {.kind = LINK_REPORT_SENT, .length = sizeof(report), .from = hello->from};
 	uint64_t began_ns = clock_os.monotonic_ns(&clock_os);
 	Serve serve = {.wire = wire, .to = hello->from};
-	Status status = RUSD_NO_MEMORY;
 	ProposalWriter writer;
+	Status status;
 
 	count_peer(my_area, PEER_SENDS_BEGUN, 1);
 	/* Compressing and checking gigabytes must not slow down the processes that serve clients. */
 	process_yields();
 	process_title("transfer to %" PRIx64, hello->from);
-	serve.pack = transfer_pack_create(PEER_CHUNK_BYTES);
-	if (!peer_can_read_store(hello))
-		status = RUSD_LEVEL_TOO_LOW;
-	else if (serve.pack != NULL)
-	{
-		do
-		{
-			/* Makes wait_a_while() sleep for a millisecond. */
-			bucket_take(&serve.bucket, clock_os.monotonic_ns(&clock_os), 0, NS_PER_MS, NS_PER_MS);
-			status = transfer_send_create(&access, &hello->base, &serve.send);
-		} while (status == RUSD_AGAIN && wait_a_while(&serve));
-	}
+	status = begin_sending(&serve, &access, hello);
 	if (status == RUSD_OK)
 	{
 		const TransferHeader *header = transfer_send_header(serve.send);

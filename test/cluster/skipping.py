@@ -35,6 +35,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("stored")]
 OLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "older")
 SETS_BY_LEVEL = {1: "b69914c", 15: "9c1d607", 18: "150530d"}
 LEVEL_DENSE = 17                # below it, the last release would misread the cells that this version writes
+READY = "ready to serve client requests"
 WITNESS = "http://127.0.2.100:%d" % PEER_PORT
 SMALL_WAL = ["--wal-segment-size=1MiB", "--max-request-bytes=100000"]
 
@@ -102,17 +103,16 @@ def test_majority_first(program: str, directory: str, level: int) -> None:
 
 
 def test_killed_while_it_opens(program: str, directory: str) -> None:
-    """The directory stays usable, whenever the first start with this version is killed."""
+    """The directory stays usable, after whichever line of its server log the first start with this version is killed."""
     with stored_set(program, 1, "log", directory) as ((member,), want):
         kept = shutil.copytree(member.data, member.data + ".kept")
-        lines = 0
-        while not member.logged("ready to serve client requests"):
+        lines, has_served = 0, False
+        while not has_served:
             lines += 1
             member.launch()
-            wait_until(lambda n=lines: len(member.log()) >= n, "it logs so many lines", every=0.0002)
+            wait_until(lambda n=lines: len(member.log()) >= n or member.logged(READY), "it logs so many lines", every=0.0002)
             member.stop(signal.SIGKILL)
-            with open(member.logfile, "rb") as log:
-                until_killed = log.read()
+            has_served = member.logged(READY)
             member.start()
             compare(member, want)
             # A kill before the replay has reached a key leaves a directory that the last release may open.
@@ -120,11 +120,10 @@ def test_killed_while_it_opens(program: str, directory: str) -> None:
                 start(released(LAST), member)
                 compare(member, want)
                 member.program = program
-            member.stop(signal.SIGKILL)
+            member.remove()
+            os.remove(member.logfile)
             shutil.rmtree(member.data)
             shutil.copytree(kept, member.data)
-            if b"ready to serve client requests" not in until_killed:
-                os.remove(member.logfile)
 
 
 def test_witness_and_lagging_archive(options, directory: str) -> None:

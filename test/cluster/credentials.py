@@ -168,7 +168,9 @@ def test_root_password_and_jwt_key(options, tmp_path, tokens):
         assert all(site.accepts(token))
         site.follow("Replacing the root password")
         assert site.login("first") is None
+        assert not any(site.accepts(token))
         if tokens == "jwt":
+            token = site.login(site.shell.environment["ETCDCTL_PASSWORD"])
             assert all(site.accepts(token))
             site.follow("Replacing the JWT key")
         assert all(site.accepts(site.login(site.shell.environment["ETCDCTL_PASSWORD"])))

@@ -25,7 +25,6 @@ FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
 SAME_MINIMUM_TTL = {"--heartbeat-interval=10": "--heartbeat-interval=50", "--election-timeout=100": "--election-timeout=600"}
 NEVER_SECONDS = 30              # how long a step waits for a recorded response that three members must not give
 SMOKE = "kv-put-ignore"
-REVOKES_AFTER_WATCH = {"watch-permission-kept": 14}     # the step
 LISTED = re.compile(r"(\S+)\s+([\d,-]+)\s+([A-Z]+-\d+)\s+(\S.*)$")
 
 
@@ -192,14 +191,6 @@ def changes_members(scenario: dict[str, Any]) -> bool:
     return any(step.get("call", step.get("http")) in changes for step in scenario["steps"])
 
 
-def with_watch_confirmed(scenario: dict[str, Any]) -> list[dict[str, Any]]:
-    """On a follower, WATCH-8 applies once a read index has confirmed the watch (D44).  A linearizable read waits for that."""
-    steps = list(scenario["steps"])
-    if number := REVOKES_AFTER_WATCH.get(scenario["name"]):
-        steps.insert(number - 1, dict(steps[number - 1], call="KV/Range", send={"key": "absent"}))
-    return steps
-
-
 def conversations():
     """A fifth of them also run with sanitizers."""
     for number, scenario in enumerate(vectors.listed("node.list", "cluster.list")):
@@ -229,7 +220,7 @@ def test_follower(program, authority, exceptions, scenario):
         followers.append(Follower(program, peer_flags, flags, changes_members(scenario)))
         return followers[0]
     print("rules: " + " ".join(scenario.get("rules", [])))
-    _, diffs = vectors.run(dict(scenario, steps=listed.applied_to(with_watch_confirmed(scenario))), serve, keep_going=True)
+    _, diffs = vectors.run(dict(scenario, steps=listed.applied_to(scenario["steps"])), serve, keep_going=True)
     for f in followers:
         diffs += [(0, line) for line in f.printed]
         if not f.is_steady:

@@ -18,7 +18,10 @@ FLAGS = " --log-level=error --quota-mode=etcd --wal-segment-size=1MiB"
 EXEMPT = {"auth-grant-permission-same-key-quirk": [6, 8],  # D69
           "auth-user-add": [13, 15],                        # D80
           "http-cors": [1, 2, 3, 4, 5, 6],                  # D81
-          "http-cors-list": [2, 3, 5]}
+          "http-cors-list": [2, 3, 5],
+          "auth-watch-permission": [23, 28],                # D44
+          "watch-auth-enabled-later": [14, 16],
+          "watch-permission-kept": [16, 21]}
 
 
 def conversations():

@@ -215,11 +215,14 @@ each_method(void **state)
 		Bytes token;
 
 		use_method(i, ",ttl=10m");
-		assert_int_equal(jwt_make(&arena, text("j\xc3\xb6rg \"1\"\n"), 42, NOW, &token), RUSD_OK);
+		assert_int_equal(jwt_make(&arena, text("j\xc3\xb6rg \"1\"\n"), 42,
+								  token_credential(text("hash")), NOW, &token),
+						 RUSD_OK);
 		assert_int_equal(jwt_read(&arena, token, NOW, &claims), RUSD_OK);
 		assert_int_equal(claims.username_length, 10);
 		assert_string_equal(claims.username, "j\xc3\xb6rg \"1\"\n");
 		assert_int_equal(claims.revision, 42);
+		assert_int_equal(claims.credential, token_credential(text("hash")));
 		assert_int_equal(claims.expires, NOW / NS_PER_SECOND + 600);
 		assert_int_equal(jwt_read(&arena, token, NOW + 600 * NS_PER_SECOND - 1, &claims), RUSD_OK);
 		assert_int_equal(jwt_read(&arena, token, NOW + 600 * NS_PER_SECOND, &claims),
@@ -234,7 +237,8 @@ each_method(void **state)
 					 methods[i].method, methods[i].key);
 			assert_int_equal(configure(value), RUSD_OK);
 			assert_int_equal(jwt_read(&arena, token, NOW, &claims), RUSD_OK);
-			assert_int_equal(jwt_make(&arena, text("u"), 1, NOW, &token), RUSD_TOKEN_VERIFY_ONLY);
+			assert_int_equal(jwt_make(&arena, text("u"), 1, 1, NOW, &token),
+							 RUSD_TOKEN_VERIFY_ONLY);
 		}
 	}
 	arena_destroy(&arena);
@@ -261,6 +265,7 @@ tokens_of_etcd(void **state)
 		assert_int_equal(jwt_read(&arena, text(of_etcd[i].token), now_ns, &claims), RUSD_OK);
 		assert_string_equal(claims.username, "root");
 		assert_int_equal(claims.revision, 3);
+		assert_int_equal(claims.credential, 0);
 		assert_in_range(claims.expires, of_etcd[i].seconds + 590, of_etcd[i].seconds + 600);
 	}
 	arena_destroy(&arena);
@@ -280,7 +285,7 @@ damaged(void **state)
 		uint8_t copy[2048];
 
 		use_method(i, "");
-		assert_int_equal(jwt_make(&arena, text("root"), 1, NOW, &token), RUSD_OK);
+		assert_int_equal(jwt_make(&arena, text("root"), 1, 1, NOW, &token), RUSD_OK);
 		assert_true(token.length < sizeof(copy));
 		for (size_t length = 0; length < token.length; length++)
 		{

@@ -727,120 +727,167 @@ put_and_publish(void)
 }
 
 static void
-test_watches_share_read_indexes(void **state)
+apply_all(void)
 {
-	Client *clients[100];
-	uint32_t rounds = 0;
-
-	(void) state;
-	for (size_t i = 0; i < lengthof(clients); i++)
-	{
-		clients[i] = begin_watch("reader", i % 2 == 0 ? 0 : 1);
-		expect_watch_messages(clients[i], "C");
-	}
-	/* A change that concerns another user leaves the watches alone. */
-	change_auth(AUTH_USER_DELETE, 0, "plain", "", "");
-	put_and_publish();
-	expect_watch_messages(clients[0], "");
+	publish();
 	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
-	for (; answer_read_index(RUSD_OK, fixture->index); pass())
-		rounds++;
-	assert_int_equal(rounds, 2);
-	for (size_t i = 0; i < lengthof(clients); i++)
-	{
-		expect_watch_messages(clients[i], i % 2 == 0 ? "E" : "EE");
-		call_end(clients[i]);
-	}
 }
 
 static void
-test_watch_revoked_elsewhere(void **state)
+send_watch_request(Client *client, const Etcdserverpb__WatchRequest *request)
+{
+	static uint8_t bytes[64];
+
+	client->call.message = (Bytes){bytes, protobuf_c_message_pack(&request->base, bytes)};
+	tell_call(NET_MESSAGE, &client->call);
+}
+
+/* Neither the watch nor a change to another user costs a round trip, and nothing polls. */
+static void
+test_watch_needs_no_read_index(void **state)
 {
 	Client *client = begin_watch("reader", 1);
-	uint64_t applied = fixture->index;
 
 	(void) state;
-	assert_true(answer_read_index(RUSD_OK, applied + 1));
-	expect_watch_messages(client, "C");
-	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	expect_watch_messages(client, "CE");
+	change_auth(AUTH_USER_DELETE, 0, "plain", "", "");
+	change_auth(AUTH_ROLE_DELETE, 0, "writer", "", "");
 	put_and_publish();
-	atomic_store(&fixture->shm->positions->applied_index, applied + 1);
-	expect_watch_messages(client, "X");
-	assert_int_equal(rpc->oldest->watches, 0);
-	call_end(client);
-}
-
-/* WATCH-8: the revocation follows the read index, but is applied before that arrives. */
-static void
-test_watch_revoked_after_creation(void **state)
-{
-	Client *client = begin_watch("reader", 0);
-	uint64_t applied = fixture->index;
-
-	(void) state;
-	expect_watch_messages(client, "C");
-	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
-	put_and_publish();
-	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
-	assert_true(answer_read_index(RUSD_OK, applied));
 	expect_watch_messages(client, "E");
+	pass();
+	assert_false(answer_read_index(RUSD_OK, 0));
+	assert_int_equal(front_next_due(rpc), UINT64_MAX);
 	call_end(client);
 }
 
+/* [rpc-33] The watch is cancelled before a notification of progress could pass over its events. */
 static void
-test_progress_waits_for_withheld_events(void **state)
+test_watch_revoked(void **state)
 {
 	Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
 	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
 	Client *client = begin_watch("reader", 0);
-	uint8_t bytes[8];
 
 	(void) state;
-	put_and_publish();
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_with_lease("k");
+	apply_all();
 	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
 	request.progress_request = &progress;
-	client->call.message = (Bytes){bytes, protobuf_c_message_pack(&request.base, bytes)};
-	tell_call(NET_MESSAGE, &client->call);
-	expect_watch_messages(client, "C");
-	assert_true(answer_read_index(RUSD_OK, 0));
-	expect_watch_messages(client, "EP");
+	send_watch_request(client, &request);
+	expect_watch_messages(client, "");
+	pass();
+	assert_true(answer_read_index(RUSD_OK, fixture->index));
+	expect_watch_messages(client, "XP");
+	assert_int_equal(rpc->oldest->watches, 0);
 	call_end(client);
 }
 
-/* The stream ends, and the client goes elsewhere. */
+/* [rpc-18] This member lags behind a revocation that was undone before the watch was created. */
 static void
-expect_watch_timeout(Client *client, const char *messages)
+test_watch_revoked_and_granted_before(void **state)
 {
+	Client *client = begin_watch("reader", 0);
+
+	(void) state;
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_with_lease("k");
+	apply_all();
+	expect_watch_messages(client, "");
+	pass();
+	assert_true(answer_read_index(RUSD_OK, fixture->index + 1));
+	expect_watch_messages(client, "");
+	change_auth(AUTH_USER_GRANT, 0, "reader", "reader", "");
+	apply_all();
+	expect_watch_messages(client, "E");
+	call_end(client);
+}
+
+/* Without a read index the stream sends nothing.  Then it ends, and the client goes elsewhere. */
+static void
+test_watch_revoked_without_a_leader(void **state)
+{
+	Client *client = begin_watch("reader", 0);
+
+	(void) state;
+	expect_watch_messages(client, "C");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
 	put_and_publish();
+	expect_watch_messages(client, "");
 	later(rpc->request_limit_ns - 1);
-	expect_watch_messages(client, messages);
+	expect_watch_messages(client, "");
 	later(1);
 	read_stream(client);
 	assert_string_equal(client->text, status_text(RUSD_TIMEOUT));
 	call_end(client);
+	assert_int_equal(rpc->reads.streams, 0);
 	give_turns();
 }
 
-/* Watches that are closed before their confirmation leave no deadline to later ones. */
+/* The revocation is applied before the applier has heard of the watch. */
 static void
-test_short_watches(void **state)
+test_watch_revoked_before_it_begins(void **state)
 {
-	Client *earlier = begin_watch("reader", 0), *client;
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Client *client;
 
 	(void) state;
-	later(rpc->request_limit_ns - 1);
-	client = begin_watch("reader", 0);
-	call_end(earlier);
-	expect_watch_timeout(client, "C");
+	ask_as("reader");
+	create.key = data_of(bytes_of("k"));
+	create.start_revision = 1;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	client = begin_stream(method_by_name("etcdserverpb.Watch", "Watch"), &request.base);
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_and_publish();
+	read_stream(client);
+	pass();
+	expect_watch_messages(client, "CX");
+	call_end(client);
 }
 
+/* [rpc-25] The check of many watches takes several iterations, and no event overtakes it. */
 static void
-test_watch_without_a_leader(void **state)
+test_many_watches_revoked(void **state)
 {
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Client *client = begin_watch("reader", 0);
+	Text message = {0};
+	uint32_t cancelled = 0;
+
 	(void) state;
-	expect_watch_timeout(begin_watch("reader", 0), "C");
-	control.leader_id = 0;
-	expect_watch_timeout(begin_watch("reader", 0), "");
+	control.reads_are_local = 1;
+	set_control();
+	expect_watch_messages(client, "C");
+	create.key = data_of(bytes_of("k"));
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	for (uint32_t i = 0; i < WORK_PER_BATCH * 3 / 2; i++)
+	{
+		send_watch_request(client, &request);
+		pass();
+		expect_watch_messages(client, "C");
+	}
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	put_and_publish();
+	expect_watch_messages(client, "");
+	for (int i = 0; i < TURNS; i++)
+		for (pass(); stream_take(client, &message) == RUSD_OK; message.length = 0)
+		{
+			Etcdserverpb__WatchResponse *response =
+				etcdserverpb__watch_response__unpack(NULL, message.length, message.data);
+
+			assert_true(response->canceled && response->n_events == 0);
+			cancelled++;
+			etcdserverpb__watch_response__free_unpacked(response, NULL);
+		}
+	assert_int_equal(cancelled, WORK_PER_BATCH * 3 / 2 + 1);
+	text_free(&message);
+	call_end(client);
 }
 
 /*
@@ -1177,7 +1224,7 @@ use_jwt(void)
 	remove(path);
 }
 
-/* Makes a JWT for the present revision that is already this old. */
+/* Makes a JWT as etcd would: for the present revision, without a credential, and this old. */
 static void
 sign_in(const char *user, uint64_t age_ns)
 {
@@ -1191,7 +1238,7 @@ sign_in(const char *user, uint64_t age_ns)
 	assert_int_equal(snapshot_pin(&fixture->reader, &snapshot), RUSD_OK);
 	assert_int_equal(auth_state(&snapshot, &state), RUSD_OK);
 	snapshot_unpin(&snapshot);
-	assert_int_equal(jwt_make(&arena, bytes_of(user), state.revision,
+	assert_int_equal(jwt_make(&arena, bytes_of(user), state.revision, 0,
 							  clock_os.wall_ns(&clock_os) - age_ns, &token),
 					 RUSD_OK);
 	snprintf(text, sizeof(text), "%.*s", (int) token.length, (const char *) token.data);
@@ -1205,12 +1252,10 @@ check_watch_with_an_outdated_jwt(AuthAction action, const char *name, bool survi
 	Client *client;
 
 	sign_in("reader", 0);
-	client = begin_watch(NULL, 1);
+	client = begin_watch(NULL, 0);
 	expect_watch_messages(client, "C");
 	change_auth(action, 0, name, "", "");
-	publish();
-	atomic_store(&fixture->shm->positions->applied_index, fixture->index);
-	assert_true(answer_read_index(RUSD_OK, fixture->index));
+	put_and_publish();
 	pass();
 	if (survives)
 		expect_watch_messages(client, "E");
@@ -1221,8 +1266,8 @@ check_watch_with_an_outdated_jwt(AuthAction action, const char *name, bool survi
 }
 
 /*
- * AUTH-36, AUTH-37: after any change of users or roles an older JWT gives no access to keys.  An
- * admin remains an admin.
+ * AUTH-36, AUTH-37: after any change of users or roles, an older JWT without a credential can begin
+ * nothing.  Its watches end only if the change concerns them.
  */
 static void
 test_jwt(void **state)
@@ -1247,7 +1292,7 @@ test_jwt(void **state)
 	assert_true(ends_with(admins, &hash.base, RUSD_OK));
 	change_auth(AUTH_ROLE_DELETE, 0, "another", "", "");
 	publish();
-	assert_true(ends_with(admins, &hash.base, RUSD_OK));
+	assert_true(ends_with(admins, &hash.base, RUSD_AUTH_OLD_REVISION));
 	expect_read((const char *) call_token.data, RUSD_AUTH_OLD_REVISION);
 	sign_in("nobody", 0);
 	expect_read((const char *) call_token.data, RUSD_PERMISSION_DENIED);
@@ -1351,12 +1396,12 @@ main(void)
 		TEST_USERS(test_revoke),
 		TEST_USERS(test_granted_elsewhere),
 		TEST_USERS(test_taken_away_elsewhere),
-		TEST_USERS(test_watches_share_read_indexes),
-		TEST_USERS(test_watch_revoked_elsewhere),
-		TEST_USERS(test_watch_revoked_after_creation),
-		TEST_USERS(test_progress_waits_for_withheld_events),
-		TEST_USERS(test_short_watches),
-		TEST_USERS(test_watch_without_a_leader),
+		TEST_USERS(test_watch_needs_no_read_index),
+		TEST_USERS(test_watch_revoked),
+		TEST_USERS(test_watch_revoked_and_granted_before),
+		TEST_USERS(test_watch_revoked_without_a_leader),
+		TEST_USERS(test_watch_revoked_before_it_begins),
+		TEST_USERS(test_many_watches_revoked),
 		TEST_USERS(test_revoke_by_a_stranger),
 		TEST_USERS(test_leases_of_its_own_state),
 		TEST_USERS(test_read_by_its_own_state),

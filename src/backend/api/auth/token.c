@@ -532,6 +532,21 @@ tokens_configure(void)
  */
 
 #define TOKEN_BYTES_MAX (16 * 1024)
+#define CREDENTIAL_CLAIM "rusd.credential"
+/* JSON numbers are exact up to this. */
+#define CREDENTIAL_BITS 53
+
+uint64_t
+token_credential(Bytes hash)
+{
+	uint8_t digest[SHA256_DIGEST_LENGTH];
+	uint64_t credential = 0;
+
+	(void) SHA256(hash.data, hash.length, digest);
+	for (size_t i = 0; i < sizeof(credential); i++)
+		credential = credential << 8 | digest[i];
+	return credential >> (64 - CREDENTIAL_BITS) | 1;
+}
 
 /* ---- base64url (RFC 4648), without padding ---- */
 
@@ -601,17 +616,19 @@ append_object(char *token, size_t room, size_t *length, json_t *object)
 }
 
 static json_t *
-claims_of(Bytes username, uint64_t revision, uint64_t now_wall_ns)
+claims_of(Bytes username, uint64_t revision, uint64_t credential, uint64_t now_wall_ns)
 {
 	int64_t expires =
 		(int64_t) (now_wall_ns / NS_PER_SECOND) + keys.ttl_ns / (int64_t) NS_PER_SECOND;
 
-	return json_pack("{s:s%, s:I, s:I}", "username", username.data, username.length, "revision",
-					 (json_int_t) revision, "exp", (json_int_t) expires);
+	return json_pack("{s:s%, s:I, s:I, s:I}", "username", username.data, username.length,
+					 "revision", (json_int_t) revision, CREDENTIAL_CLAIM, (json_int_t) credential,
+					 "exp", (json_int_t) expires);
 }
 
 Status
-jwt_make(Arena *arena, Bytes username, uint64_t revision, uint64_t now_wall_ns, Bytes *token)
+jwt_make(Arena *arena, Bytes username, uint64_t revision, uint64_t credential, uint64_t now_wall_ns,
+		 Bytes *token)
 {
 	/*
 	 * One byte of the name may become a JSON escape of 6 bytes, and 6 bytes become 8 characters in
@@ -629,7 +646,7 @@ jwt_make(Arena *arena, Bytes username, uint64_t revision, uint64_t now_wall_ns, 
 					   json_pack("{s:s, s:s}", "alg", keys.method->name, "typ", "JWT")))
 		return RUSD_NO_MEMORY;
 	text[length++] = '.';
-	if (!append_object(text, room, &length, claims_of(username, revision, now_wall_ns)))
+	if (!append_object(text, room, &length, claims_of(username, revision, credential, now_wall_ns)))
 		return RUSD_INVALID;
 	signed_length =
 		signature_make(keys.method, keys.key, (Bytes){(uint8_t *) text, length}, signature);
@@ -706,6 +723,7 @@ read_claims(Arena *arena, const json_t *from, double now, TokenClaims *claims)
 {
 	const json_t *username = json_object_get(from, "username");
 	const json_t *revision = json_object_get(from, "revision");
+	double credential = json_real_value(json_object_get(from, CREDENTIAL_CLAIM));
 	double expires, begins;
 
 	if (!json_is_string(username) || !json_is_real(revision) || !read_time(from, "exp", &expires) ||
@@ -713,7 +731,8 @@ read_claims(Arena *arena, const json_t *from, double now, TokenClaims *claims)
 		return false;
 	if ((expires != 0 && now >= expires) || now < begins)
 		return false;
-	if (!(json_real_value(revision) >= 0 && json_real_value(revision) < 0x1p63))
+	if (!(json_real_value(revision) >= 0 && json_real_value(revision) < 0x1p63) ||
+		!(credential >= 0 && credential < 0x1p63))
 		return false;
 	claims->username_length = json_string_length(username);
 	claims->username = arena_alloc(arena, claims->username_length + 1);
@@ -721,6 +740,7 @@ read_claims(Arena *arena, const json_t *from, double now, TokenClaims *claims)
 		return false;
 	memcpy(claims->username, json_string_value(username), claims->username_length + 1);
 	claims->revision = (uint64_t) json_real_value(revision);
+	claims->credential = (uint64_t) credential;
 	claims->expires = expires == 0 || expires >= 0x1p62 ? INT64_MAX : (int64_t) expires;
 	return true;
 }

@@ -10,6 +10,7 @@
 #include "api/rpc/identity.h"
 #include "api/rpc/rpc.h"
 #include "base/port/crc32c.h"
+#include "base/port/fault.h"
 
 /*
  * Runs in backends.  The letters of a token are secret.  They are only in the request that brings
@@ -140,6 +141,8 @@ identity_find_user(const Snapshot *snapshot, Bytes name, Identity *identity, Are
 	if (status != RUSD_OK)
 		return status;
 	identity->number = user->number;
+	identity->tokens_after = user->tokens_after;
+	identity->credential = token_credential(user->hash);
 	identity->is_admin = auth_has_role(user, auth_root);
 	identity->roles = arena_alloc(&identity->arena, (user->role_count + 1) * sizeof(Bytes));
 	if (identity->roles == NULL)
@@ -191,7 +194,8 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 
 	if (status != RUSD_OK)
 		return status;
-	identity->is_old = claims.revision < state->revision;
+	/* Without a credential, any change may have been that of the password. */
+	identity->is_old = claims.credential == 0 && claims.revision < state->source_revision;
 	identity->expires = claims.expires;
 	status = look_again(rpc, identity, NULL);
 	if (status != RUSD_OK)
@@ -199,7 +203,12 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 	status = identity_find_user(snapshot,
 								(Bytes){(const uint8_t *) claims.username, claims.username_length},
 								identity, work, &user);
-	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
+		return status;
+	return claims.credential == 0 || claims.credential == identity->credential ||
+				   FAULT(old_jwt_stays)
+			   ? RUSD_OK
+			   : RUSD_INVALID_AUTH_TOKEN;
 }
 
 /* ---- what a backend remembers ---- */
@@ -301,6 +310,12 @@ find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes 
 	return RUSD_OK;
 }
 
+static bool
+names_nobody(const RpcCall *call)
+{
+	return call->token.data == NULL && (call->by_gateway || !call->rpc->identities.is_certified);
+}
+
 Status
 identify(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Identity **identity)
 {
@@ -311,7 +326,7 @@ identify(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Identi
 	Status status = RUSD_OK;
 
 	*identity = NULL;
-	if (token.data == NULL && (call->by_gateway || !rpc->identities.is_certified))
+	if (names_nobody(call))
 		return RUSD_OK;
 	known = find_known(&rpc->identities, token);
 	if (unlikely(known == NULL || known->revision != state->revision))
@@ -351,6 +366,81 @@ identity_name(const RpcCall *call)
 	return known == NULL ? (Bytes){NULL, 0} : known->name;
 }
 
+static void
+forget_again(Identities *identities)
+{
+	if (likely(identities->again == NULL))
+		return;
+	identity_destroy(identities->again);
+	identities->again = NULL;
+}
+
+/* This memory is not in the budget, or a shortage would end calls that have lost nothing. */
+static Status
+load_again(Identities *identities, const Snapshot *snapshot, uint64_t revision, Bytes name)
+{
+	Identity loaded;
+	Status status;
+
+	if (identities->again != NULL && identities->again->revision == revision &&
+		compare_bytes(identities->again->name, name) == 0)
+		return RUSD_OK;
+	forget_again(identities);
+	status = identify_by_name(snapshot, name, &loaded);
+	loaded.revision = revision;
+	if (status == RUSD_OK)
+		identities->again = arena_alloc(&loaded.arena, sizeof(loaded));
+	if (identities->again == NULL)
+	{
+		identity_destroy(&loaded);
+		return status == RUSD_OK ? RUSD_NO_MEMORY : status;
+	}
+	*identities->again = loaded;
+	return RUSD_OK;
+}
+
+static Status
+check_same_user(const Principal *was, const Identity *now, bool has_token, bool is_standby)
+{
+	bool is_same;
+
+	/* A standby creates its users anew whenever it copies them, with the same password hashes. */
+	if (is_standby)
+		is_same = !has_token || was->credential == now->credential;
+	else if (has_token)
+		is_same = was->number == now->number && was->tokens_after == now->tokens_after;
+	else
+		is_same = was->number == now->number || was->number == 0 || was->number == ENTRY_STRANGER;
+	return is_same ? RUSD_OK : has_token ? RUSD_INVALID_AUTH_TOKEN : RUSD_RIGHTS_CHANGED;
+}
+
+Status
+identify_again(const RpcCall *call, const Snapshot *snapshot, const AuthState *state,
+			   Identity **identity)
+{
+	const Principal *was = &call->principal;
+	bool has_token = call->token.data != NULL;
+	Bytes name = identity_name(call);
+	Arena work = {0};
+	Status status = RUSD_OK;
+
+	if (names_nobody(call))
+		return RUSD_USER_EMPTY;
+	/* Nobody has verified a token that came while authentication was off. */
+	if (has_token && was->number == 0)
+		return RUSD_INVALID_AUTH_TOKEN;
+	/* A unary call has no copy of the name, and its token may have left the cache. */
+	if (name.data == NULL)
+		status = auth_user_name(snapshot, was->number, &work, &name);
+	if (status == RUSD_OK)
+		status = load_again(&call->rpc->identities, snapshot, state->revision, name);
+	arena_destroy(&work);
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_INVALID_AUTH_TOKEN : status;
+	*identity = call->rpc->identities.again;
+	return check_same_user(was, *identity, has_token, state->is_standby);
+}
+
 void
 identities_init(Rpc *rpc)
 {
@@ -369,6 +459,7 @@ identities_due(const Rpc *rpc)
 void
 identities_tidy(Rpc *rpc)
 {
+	forget_again(&rpc->identities);
 	while (identities_due(rpc) <= rpc->now_ns)
 		identity_forget(&rpc->identities, TAILQ_FIRST(&rpc->identities.by_use));
 }
@@ -376,6 +467,7 @@ identities_tidy(Rpc *rpc)
 void
 identities_free(Rpc *rpc)
 {
+	forget_again(&rpc->identities);
 	while (!TAILQ_EMPTY(&rpc->identities.by_use))
 		identity_forget(&rpc->identities, TAILQ_FIRST(&rpc->identities.by_use));
 }

@@ -39,6 +39,8 @@ inner_deliver(void *asker, const Answer *answer)
 	inner->message = (Bytes){message, inner->status == RUSD_OK ? answer->length : 0};
 	/* The owner's answer contains what the inner call was allowed to read. */
 	owner->verdict.allows |= inner->call->verdict.allows;
+	if (owner->principal.root == 0)
+		owner->principal = inner->call->principal;
 	call_keep_user(owner, inner->call->user);
 	if (inner->call->is_accounted)
 		account_assign(owner, inner->call->account);
@@ -76,6 +78,12 @@ inner_begin(InnerCall *inner)
 	call->rights = RIGHTS_KEYS;
 	call->token = owner->token;
 	call->by_gateway = owner->by_gateway;
+	if (inner->is_preauthorized)
+	{
+		call->is_preauthorized = true;
+		call->principal = owner->principal;
+		account_assign(call, owner->account);
+	}
 	if (inner->deadline_ns != UINT64_MAX)
 		call_end_at(call, inner->deadline_ns);
 	call_to_list(call, LIST_READY);

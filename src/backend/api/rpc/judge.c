@@ -200,7 +200,7 @@ judge_txn(const Asking *asking, const void *request)
 	return status == RUSD_OK ? judge_ops(asking, txn->failure, txn->n_failure) : status;
 }
 
-/* Only a request that creates a watch needs a right (WATCH-8). */
+/* Only a request that creates a watch needs a right. */
 static Status
 judge_watch(const Asking *asking, const void *request)
 {
@@ -363,6 +363,18 @@ is_throttled(RpcCall *call, Rights rights, Status status)
 	return rights != RIGHTS_NOBODY && status != RUSD_AGAIN && account_admit_call(call) != RUSD_OK;
 }
 
+static Principal
+principal_of(const Identity *who, const Snapshot *snapshot)
+{
+	if (who == NULL)
+		return (Principal){.root = snapshot->root.number};
+	return (Principal){.root = snapshot->root.number,
+					   .tokens_after = who->tokens_after,
+					   .credential = who->credential,
+					   .number = who->number,
+					   .name_hash = who->name_hash};
+}
+
 static Status
 judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const ProtobufCMessage *request)
 {
@@ -371,27 +383,40 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 	Status status = auth_state_enforced(snapshot, &state);
 
 	call->verdict = (Verdict){.allows = false};
+	if (unlikely(call->is_preauthorized))
+		rights = RIGHTS_NOBODY;
 	if (status == RUSD_OK && unlikely(state.enabled))
 	{
 		if (rights != RIGHTS_NOBODY)
 			status = identify(call, snapshot, &state, &asking.who);
 		if (asking.who != NULL && status == RUSD_OK)
 			status = judge_account(call, asking.who, request);
-		/* An inner call tells its owner who asks. */
-		if (asking.who != NULL && (call->method == NULL || unlikely(call->rpc->audited != 0)))
+		/* An inner call tells its owner who asks, and a stream outlives the cached token. */
+		if (asking.who != NULL &&
+			(call->method == NULL || call->method->messages != MESSAGES_UNARY ||
+			 unlikely(call->rpc->audited != 0)))
 			call_keep_user(call, asking.who->name);
 		if (is_throttled(call, rights, status))
 			status = RUSD_AGAIN;
+		/* Unlike etcd, for every method but AuthStatus, which reports the current revision. */
+		if (status == RUSD_OK && asking.who != NULL && asking.who->is_old &&
+			rights != RIGHTS_VISITOR)
+			status = RUSD_AUTH_OLD_REVISION;
 		if (status == RUSD_OK)
 			status = allow_request(&asking, rights, request);
 		call->verdict.mark = auth_mark(state.revision);
 		if (asking.who != NULL)
 			call->verdict.tag = auth_tag(&state, asking.who->name_hash);
+		else if (call->is_preauthorized)
+			call->verdict.tag = auth_tag(&state, call->principal.name_hash);
 		if (asking.who != NULL && !asking.who->is_admin)
 			call->verdict.user = asking.who->number;
 	}
 	else if (is_throttled(call, rights, status))
 		status = RUSD_AGAIN;
+	if (status == RUSD_OK && call->principal.root == 0 && rights != RIGHTS_NOBODY &&
+		rights != RIGHTS_VISITOR)
+		call->principal = principal_of(asking.who, snapshot);
 	/*
 	 * A request that needs no rights runs even if the store cannot be read, because its answer
 	 * shows the client what is wrong.
@@ -404,16 +429,6 @@ Status
 judge(RpcCall *call, const Snapshot *snapshot)
 {
 	return judge_for(call, snapshot, call->rights, call->request);
-}
-
-Status
-judge_read(RpcCall *call, const Snapshot *snapshot, Bytes key, Bytes range_end)
-{
-	Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
-
-	range.key = field_of(key);
-	range.range_end = field_of(range_end);
-	return judge_for(call, snapshot, RIGHTS_KEYS, &range.base);
 }
 
 Status
@@ -454,6 +469,54 @@ judge_is_refusal(Status status)
 	return status == RUSD_USER_EMPTY || status == RUSD_USER_NOT_FOUND ||
 		   status == RUSD_AUTH_OLD_REVISION || status == RUSD_PERMISSION_DENIED ||
 		   status == RUSD_INVALID_AUTH_TOKEN;
+}
+
+/* ---- calls that outlive their authorization ---- */
+
+static Status
+judge_principal_as(RpcCall *call, const Snapshot *snapshot, const ProtobufCMessage *request,
+				   Identity **who)
+{
+	Asking asking = {.budget = call->rpc->budget, .snapshot = snapshot};
+	AuthState state;
+	Status status = auth_state_enforced(snapshot, &state);
+
+	if (status != RUSD_OK || !state.enabled)
+		return status;
+	status = identify_again(call, snapshot, &state, &asking.who);
+	/* Clients reopen a stream only after UNAVAILABLE, but repeat other calls after an invalid token. */
+	if (judge_is_refusal(status) && call->answer.is_endless)
+		return RUSD_RIGHTS_CHANGED;
+	*who = asking.who;
+	return status == RUSD_OK && request != NULL ? allow_request(&asking, call->rights, request)
+												: status;
+}
+
+Status
+judge_principal(RpcCall *call, const Snapshot *snapshot, const ProtobufCMessage *request)
+{
+	Identity *who;
+
+	return judge_principal_as(call, snapshot, request, &who);
+}
+
+Status
+judge_again(RpcCall *call, const Snapshot *snapshot, const ProtobufCMessage *request)
+{
+	if (judge_is_due(call, snapshot->root.number))
+	{
+		Identity *who = NULL;
+		Status status = judge_principal_as(call, snapshot, request, &who);
+
+		if (status != RUSD_OK)
+			return status;
+		/* While authentication is off, the call keeps its user. */
+		if (who != NULL)
+			call->principal = principal_of(who, snapshot);
+		call->principal.root = snapshot->root.number;
+	}
+	withdrawals_subscribe(call->rpc->area, call->principal.name_hash);
+	return RUSD_OK;
 }
 
 /* ---- an entry says by which state of users and roles it was judged ---- */

@@ -130,7 +130,7 @@ list_create(RpcCall *call, SharedSnapshot *shared, size_t size, CallStep add_nex
 static Status
 list_next_slice(RpcCall *call)
 {
-	return list_answer(call, answer_is_ended(call) ? RUSD_SNAPSHOT_ENDED : RUSD_OK);
+	return list_answer(call, answer_may_continue(call));
 }
 
 Status

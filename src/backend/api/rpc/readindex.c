@@ -44,7 +44,7 @@ want_applied(Rpc *rpc, uint64_t index)
 	atomic_thread_fence(memory_order_seq_cst);
 }
 
-Status
+static Status
 read_round_reached(Rpc *rpc, uint64_t round, uint64_t *index)
 {
 	ReadRounds *rounds = &rpc->reads;
@@ -80,7 +80,7 @@ read_index_reached(RpcCall *call)
 void
 read_index_given(RpcCall *call, uint64_t index)
 {
-	call->read_round = read_round_next(call->rpc);
+	call->read_round = call->rpc->reads.begun + 1;
 	call->read_index = index;
 }
 
@@ -118,7 +118,7 @@ read_index_begin(Rpc *rpc)
 	if (likely(rounds->wanted == 0))
 		return;
 	/* If LIST_RETRY is empty, the calls that wanted a read index have ended. */
-	if (rpc->lists[LIST_RETRY].first == NULL && !rounds->has_watches)
+	if (rpc->lists[LIST_RETRY].first == NULL && rounds->streams == 0)
 	{
 		want_applied(rpc, 0);
 		return;

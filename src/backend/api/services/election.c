@@ -57,6 +57,7 @@ typedef struct KeyClient
 	/* the answer; it lives until the next request, or until client_end() */
 	const void *answer;
 	const ProtobufCMessageDescriptor *type;
+	bool is_preauthorized; /* for all further requests: see InnerCall */
 	union
 	{
 		KeyTxn txn;
@@ -155,6 +156,7 @@ election_client_begin(RpcCall *call, CallStep handler, const ProtobufCMessageDes
 								.handler = handler,
 								.request = request,
 								.deadline_ns = UINT64_MAX,
+								.is_preauthorized = client->is_preauthorized,
 								/* the result if the inner call cannot begin */
 								.status = RUSD_MEMORY_EXCEEDED};
 	call->step = client_replied;
@@ -179,10 +181,8 @@ client_grant(RpcCall *call)
 static Etcdserverpb__RangeRequest
 first_of(const Queue *queue)
 {
-	Etcdserverpb__RangeRequest first = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	Etcdserverpb__RangeRequest first = queue_range(queue);
 
-	first.key = field_of(queue->begin);
-	first.range_end = field_of(queue->end);
 	first.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
 	first.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
 	first.limit = 1;
@@ -450,6 +450,8 @@ take_away(RpcCall *call)
 	}
 	if (status == RUSD_OK)
 	{
+		/* Otherwise the key of a waiter that has lost access would block the queue. */
+		place->client.is_preauthorized = true;
 		status = client_delete_if(call, &place->own, only_behind ? &place->ahead : NULL);
 		call->step = taken_away;
 	}
@@ -484,22 +486,19 @@ queue_leave(RpcCall *call)
 
 /* ---- waiting ---- */
 
-/* No older key is left. */
+/* A waiter must remain able to read the queue and to write its own key. */
 static Status
-queue_reached_front(RpcCall *call, const Snapshot *snapshot)
+queue_judge_again(RpcCall *call, const Snapshot *snapshot)
 {
-	QueuePlace *place = call->state;
-	Etcdserverpb__RangeRequest range = first_of(&place->queue);
-	/*
-	 * The user may have lost its rights while it waited.  The token does not matter: it may have run
-	 * out, because waiting does not count as using it.
-	 */
-	Status status = judge_user(snapshot, call->user, UINT64_MAX, RIGHTS_KEYS, &range.base);
+	const QueuePlace *place = call->state;
+	Etcdserverpb__RangeRequest range = queue_range(&place->queue);
+	Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+	Status status = RUSD_OK;
 
-	lock_wait_end(&place->wait);
-	if (status != RUSD_OK)
-		return judge_is_refusal(status) ? client_failed(call, status) : status;
-	return call_go_on(call, place->on_first);
+	put.key = field_of(place->own.key);
+	if (judge_is_due(call, snapshot->root.number))
+		status = judge_principal(call, snapshot, &put.base);
+	return status == RUSD_OK ? judge_again(call, snapshot, &range.base) : status;
 }
 
 /*
@@ -516,8 +515,10 @@ queue_look_ahead(RpcCall *call)
 		SharedSnapshot *shared;
 		Status status = snapshot_current(call->rpc, &shared);
 
+		if (status == RUSD_OK)
+			status = queue_judge_again(call, &shared->snapshot);
 		if (status != RUSD_OK)
-			return status;
+			return judge_is_refusal(status) ? client_failed(call, status) : status;
 		status = place->ahead.revision == 0 ? RUSD_NOT_FOUND
 											: find_again(&shared->snapshot, &place->ahead);
 		if (status == RUSD_OK)
@@ -526,7 +527,10 @@ queue_look_ahead(RpcCall *call)
 			return status;
 		status = find_ahead(call, shared);
 		if (status == RUSD_NOT_FOUND)
-			return queue_reached_front(call, &shared->snapshot);
+		{
+			lock_wait_end(&place->wait);
+			return call_go_on(call, place->on_first);
+		}
 		if (status == RUSD_OK)
 			status = lock_wait_begin(&place->wait, call, place->ahead.revision);
 		if (status != RUSD_OK)
@@ -903,12 +907,14 @@ own_read(RpcCall *call)
 static Status
 lock_first_in_queue(RpcCall *call)
 {
-	const QueuePlace *place = call->state;
+	QueuePlace *place = call->state;
 	Etcdserverpb__RangeRequest own = ETCDSERVERPB__RANGE_REQUEST__INIT;
 
 	if (!place->has_waited)
 		return lock_answer(call, place->joined);
 	own.key = field_of(place->own.key);
+	/* The token may have expired, because waiting does not count as using it. */
+	place->client.is_preauthorized = true;
 	call->step = own_read;
 	return client_get(call, &own);
 }

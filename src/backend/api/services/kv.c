@@ -298,13 +298,12 @@ range_stream_may_go_on(RangeStream *stream)
 	Rpc *rpc = stream->call->rpc;
 	uint64_t change = atomic_load_explicit(&rpc->shm->root->change_count, memory_order_acquire);
 	RootState root;
+	Status status = stream->call->ending;
 
-	if (stream->call->ending != RUSD_OK)
-		return stream->call->ending;
-	if (answer_is_ended(stream->call))
-		return RUSD_SNAPSHOT_ENDED;
-	if (change == stream->checked || stream->left <= stream->spared)
-		return RUSD_OK;
+	if (status == RUSD_OK)
+		status = answer_may_continue(stream->call);
+	if (status != RUSD_OK || change == stream->checked || stream->left <= stream->spared)
+		return status;
 	stream->checked = change;
 	shm_root_read(rpc->shm, &root);
 	return stream->revision < root.compacted ? RUSD_COMPACTED : RUSD_OK;
@@ -407,15 +406,14 @@ range_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got)
 {
 	RangeStream *stream = (RangeStream *) source;
 	size_t small = Min(max, stream->small_length - stream->small_at);
-	Status status = RUSD_OK;
+	Status status;
 
 	memcpy(buffer, stream->small + stream->small_at, small);
 	stream->small_at += small;
 	*got = small;
 	if (small == max || stream->of_key == 0)
 		return RUSD_OK;
-	if (answer_is_ended(stream->call))
-		status = RUSD_SNAPSHOT_ENDED;
+	status = answer_may_continue(stream->call);
 	if (status == RUSD_OK)
 		status = range_pull(stream->range.measuring.open.reader, buffer + small,
 							Min(max - small, stream->of_key), got);

@@ -291,13 +291,13 @@ keep_alive_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage *mess
 {
 	KeepAlive *stream = (KeepAlive *) source;
 	RpcCall *call = stream->small.call;
-	Status status = call->half_closed ? RUSD_END : RUSD_AGAIN;
+	Status status = call->ending != RUSD_OK ? call->ending : snapshot_still_allows(call, NULL);
 
 	*message = (NetMessage){0};
-	if (call->ending != RUSD_OK)
-		status = call->ending;
-	else if (stream->count > 0)
+	if (status == RUSD_OK && stream->count > 0)
 		status = stream->renewals[stream->first].status;
+	else if (status == RUSD_OK)
+		status = call->half_closed ? RUSD_END : RUSD_AGAIN;
 	if (status != RUSD_OK)
 	{
 		if (status != RUSD_AGAIN)
@@ -365,18 +365,31 @@ keepalive_renew(RpcCall *call, int64_t id)
 	return RUSD_OK;
 }
 
+/* The user must have the right to write all keys of the lease (LEASE-37). */
+static Status
+authorize_renewal(RpcCall *call)
+{
+	SharedSnapshot *shared;
+	Status status = snapshot_in_time(call, snapshot_that_allows(call, false, &shared));
+
+	/* Like a watch, the stream outlives its token. */
+	if ((status == RUSD_INVALID_AUTH_TOKEN || status == RUSD_AUTH_OLD_REVISION) &&
+		call->principal.root != 0)
+	{
+		status = judge_principal(call, &shared->snapshot, call->request);
+		call->verdict.allows = status == RUSD_OK;
+	}
+	return status;
+}
+
 /* This step also runs when raft has replied, and when the full ring of renewals has room again. */
 static Status
 keep_alive_step(RpcCall *call)
 {
 	const Etcdserverpb__LeaseKeepAliveRequest *request = call->request;
 	const KeepAlive *stream = call->state;
-	SharedSnapshot *shared;
-	Status status = RUSD_OK;
+	Status status = request != NULL ? authorize_renewal(call) : RUSD_OK;
 
-	/* The user must have the right to write all keys of the lease (LEASE-37). */
-	if (request != NULL)
-		status = snapshot_in_time(call, snapshot_that_allows(call, false, &shared));
 	if (status == RUSD_OK && request != NULL)
 		status = keepalive_renew(call, request->id);
 	if (status != RUSD_OK)

@@ -715,7 +715,7 @@ snapshot_stream_may_go_on(const FileStream *stream)
 {
 	if (stream->call->ending != RUSD_OK)
 		return stream->call->ending;
-	return answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : RUSD_OK;
+	return answer_may_continue(stream->call);
 }
 
 static Status

@@ -40,6 +40,16 @@ queue_of(RpcCall *call, Bytes name, Queue *queue)
 	return queue->begin.data == NULL || queue->end.data == NULL ? RUSD_MEMORY_EXCEEDED : RUSD_OK;
 }
 
+Etcdserverpb__RangeRequest
+queue_range(const Queue *queue)
+{
+	Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+
+	range.key = field_of(queue->begin);
+	range.range_end = field_of(queue->end);
+	return range;
+}
+
 Bytes
 queue_key(Arena *arena, const Queue *queue, int64_t lease)
 {
@@ -165,12 +175,8 @@ static Status
 observe_find_leader(Observer *observer, SharedSnapshot *shared, RangeItem *item, int64_t *revision)
 {
 	const Snapshot *snapshot = &shared->snapshot;
-	Status status =
-		judge_read(observer->small.call, snapshot, observer->queue.begin, observer->queue.end);
+	Status status;
 
-	/* If the client may not read the keys, the stream ends without an error, as in etcd. */
-	if (status != RUSD_OK)
-		return judge_is_refusal(status) ? RUSD_END : status;
 	arena_reset(&observer->leader_memory);
 	status = queue_find(observer->small.call, &observer->search, shared, &observer->queue, 0,
 						&observer->leader_memory, &observer->leader);
@@ -235,13 +241,20 @@ make_next(Observer *observer)
 {
 	RpcCall *call = observer->small.call;
 	Rpc *rpc = call->rpc;
-	SharedSnapshot *shared = answer_is_ended(call) ? NULL : call->kept;
+	Etcdserverpb__RangeRequest keys = queue_range(&observer->queue);
+	SharedSnapshot *shared;
 	RangeItem item;
 	int64_t revision;
 	uint64_t length;
 	uint8_t *bytes, *at;
-	Status status = shared != NULL ? RUSD_OK : snapshot_current(rpc, &shared);
+	Status status;
 
+	snapshots_end_old(rpc);
+	status = snapshot_current(rpc, &shared);
+	if (status == RUSD_OK)
+		status = judge_again(call, &shared->snapshot, &keys.base);
+	if (call->kept != NULL)
+		shared = call->kept;
 	if (status == RUSD_OK)
 		status = find_next(observer, shared, &item, &revision);
 	if (status == RUSD_AGAIN)
@@ -310,7 +323,9 @@ observe_leader(RpcCall *call, const Queue *queue)
 
 	if (observer == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	/* Nothing is sent yet.  observe_find_leader() checks the rights before the first key is sent. */
+	/* If the client may not read the keys, the stream ends without an error, as in etcd. */
+	if (!call->verdict.allows)
+		call->ending = RUSD_END;
 	call->verdict.allows = true;
 	observer->small.source =
 		(NetSource){.pull = small_source_pull, .close = observer_close, .next = observer_next};

@@ -50,8 +50,6 @@ list_of(Watch *watch)
 	{
 		case WATCH_ASKED:
 			return &watch->stream->hub->asked;
-		case WATCH_UNCONFIRMED:
-			return &watch->stream->hub->confirmation.watches;
 		case WATCH_WAITING:
 		case WATCH_SEARCHED:
 			return &watch->group->waiting[watch->place];
@@ -74,8 +72,7 @@ count_place(const Watch *watch, uint32_t by)
 
 	if (watch->place == WATCH_WAITING || watch->place == WATCH_SEARCHED)
 		hub->waiting[watch->place] += by;
-	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED &&
-		watch->place != WATCH_UNCONFIRMED)
+	if (watch->place != WATCH_WAITING && watch->place != WATCH_ASKED)
 		hub->late += by;
 	if (unlikely(watch->place == WATCH_QUEUED))
 		hub->catch_up.queued_count += by;
@@ -190,6 +187,15 @@ watch_is_concerned(Watch *watch, int64_t revision)
 	watch_to_place(watch, WATCH_DUE);
 	if (is_first)
 		watch_stream_wake(watch->stream, 0);
+}
+
+void
+watch_deny(Watch *watch, Status reason)
+{
+	watch->denied = reason;
+	/* The client must first learn of an ASKED watch, and knows that a COMPACTED one is over. */
+	if (watch->place != WATCH_ASKED && watch->place != WATCH_COMPACTED)
+		watch_is_concerned(watch, 0);
 }
 
 void
@@ -415,6 +421,8 @@ watch_end(Watch *watch)
 	while (*at != watch)
 		at = &(*at)->chain;
 	*at = watch->chain;
+	if (stream->unchecked == watch)
+		stream->unchecked = watch->newer;
 	if (watch->older != NULL)
 		watch->older->newer = watch->newer;
 	else
@@ -832,7 +840,9 @@ watch_hub_release(Watch *watch)
 	WatchHub *hub = watch->stream->hub;
 	int64_t start = watch->position;
 
-	if (start > hub->seen)
+	if (unlikely(watch->denied != RUSD_OK))
+		watch_is_concerned(watch, 0);
+	else if (start > hub->seen)
 		watch_to_place(watch, WATCH_WAITING);
 	else if (!watch->is_catching_up)
 		watch_is_concerned(watch, start);
@@ -870,39 +880,8 @@ watch_hub_begin(Watch *watch)
 	hub->tick_ns = Min(hub->tick_ns, stream->tick_ns);
 	watch->is_catching_up = start != 0 && start <= hub->seen;
 	watch->position = start != 0 ? start : hub->seen + 1;
-	if (watch->wish.unconfirmed_mark == 0)
-		watch_hub_release(watch);
-	else
-	{
-		confirm_begin(watch);
-		hub->unsent = Min(hub->unsent, watch->position);
-		watch_to_place(watch, WATCH_UNCONFIRMED);
-	}
+	watch_hub_release(watch);
 	watch_stream_wake(stream, 0);
-}
-
-/* Returns how many watches have left the place UNCONFIRMED. */
-static uint32_t
-settle_unconfirmed(WatchHub *hub)
-{
-	uint32_t settled = 0;
-	Status verdict;
-
-	for (Watch *watch; (watch = confirm_next(hub, &verdict)) != NULL; settled++)
-	{
-		WatchStream *stream = watch->stream;
-
-		watch->denied = verdict;
-		if (verdict == RUSD_OK)
-			watch_hub_release(watch);
-		else
-			watch_to_place(watch, WATCH_DUE);
-		/* Without a verdict the stream ends, so that the client tries another member. */
-		if (verdict != RUSD_OK && !judge_is_refusal(verdict) && stream->call->ending == RUSD_OK)
-			stream->call->ending = verdict;
-		watch_stream_wake(stream, 0);
-	}
-	return settled;
 }
 
 /*
@@ -971,7 +950,6 @@ watches_turn(Rpc *rpc)
 	watch_hub_look(hub);
 	for (uint32_t i = 0; i < heard && !hub->is_behind; i++)
 		watch_hub_begin(hub->asked.first);
-	heard += settle_unconfirmed(hub);
 	catch_up_begin_turn(hub);
 	if (unlikely(hub->catch_up.queued.first != NULL))
 		admit_queued(hub, heard);
@@ -1026,7 +1004,6 @@ watches_rest(Rpc *rpc)
 	{
 		hub->unsent_ns = rpc->now_ns;
 		hub->unsent = oldest_of(&hub->behind, oldest_of(&hub->catch_up.queued, INT64_MAX));
-		hub->unsent = oldest_of(&hub->confirmation.watches, hub->unsent);
 		for (const WatchStream *stream = hub->streams; stream != NULL; stream = stream->next)
 			hub->unsent = oldest_of(&stream->due, hub->unsent);
 		hub->has_moved = false;

@@ -362,7 +362,7 @@ static Status
 watch_large_pull(WatchStream *stream, uint8_t *buffer, size_t max, size_t *got)
 {
 	LargeRevision *large = stream->large;
-	Status status = answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : RUSD_OK;
+	Status status = answer_may_continue(stream->call);
 
 	if (status == RUSD_OK && large->is_passed)
 	{
@@ -515,10 +515,12 @@ static Status
 give_large(WatchStream *stream, const Output *out)
 {
 	LargeRevision *large = stream->large;
-	Status status = answer_is_ended(stream->call) ? RUSD_SNAPSHOT_ENDED : find_unsent(large);
+	Status status = answer_may_continue(stream->call);
 	Head head = {.id = large->watch->wish.id, .revision = large->revision};
 	uint8_t *bytes;
 
+	if (status == RUSD_OK)
+		status = find_unsent(large);
 	/* The revision has no event for this watch at all. */
 	if (status == RUSD_END)
 	{
@@ -593,7 +595,7 @@ next_due(WatchStream *stream)
 	return watch;
 }
 
-/* Cancels a watch whose permission was revoked before it was confirmed. */
+/* Cancels a watch that has lost its permission. */
 static Status
 give_denial(Watch *watch, const Output *out)
 {
@@ -632,6 +634,12 @@ next_events(WatchStream *stream, const Output *out)
 		{
 			watch_stream_wake(stream, rpc->now_ns + RETRY_NS);
 			break;
+		}
+		/* [rpc-33] This snapshot is newer than the check of permissions. */
+		if (status == RUSD_OK && judge_is_due(stream->call, shared->snapshot.root.number))
+		{
+			watch_stream_wake(stream, 0);
+			return RUSD_AGAIN;
 		}
 		/* Cancel a watch that needs a revision which was compacted (WATCH-30). */
 		if (status == RUSD_OK && watch->position < changes_begin(&shared->snapshot))
@@ -677,25 +685,13 @@ watch_progress_is_known(const WatchStream *stream)
 	return true;
 }
 
-/* Might an unconfirmed watch have events that a notification of progress would pass over? */
-static bool
-withholds_events(const WatchStream *stream)
-{
-	for (const Watch *watch = stream->hub->confirmation.watches.first; watch != NULL;
-		 watch = watch->next)
-		if (watch->stream == stream && watch->position <= stream->hub->seen)
-			return true;
-	return false;
-}
-
 static Status
 next_progress(WatchStream *stream, const Output *out)
 {
 	const Head head = {.id = -1, .revision = stream->hub->seen};
 	Status status;
 
-	if (stream->progress_requests == 0 || stream->answer_count > 0 || stream->due.first != NULL ||
-		withholds_events(stream))
+	if (stream->progress_requests == 0 || stream->answer_count > 0 || stream->due.first != NULL)
 		return RUSD_AGAIN;
 	if (stream->hub->seen < stream->progress)
 	{
@@ -713,6 +709,77 @@ next_progress(WatchStream *stream, const Output *out)
 	return status;
 }
 
+/* ---- withdrawn access ---- */
+
+static void
+set_awaits_index(WatchStream *stream, bool awaits)
+{
+	stream->call->rpc->reads.streams += (uint32_t) awaits - (uint32_t) stream->awaits_index;
+	stream->awaits_index = awaits;
+}
+
+/*
+ * A cancellation is final, and a lagging member may be applying a revocation that was undone before
+ * the watch was created.  So it takes a state that is newer than the watch [rpc-18].
+ */
+static Status
+await_index(WatchStream *stream)
+{
+	Status status = snapshot_in_time(stream->call, read_index_reached(stream->call));
+
+	stream->has_index = status == RUSD_OK;
+	set_awaits_index(stream, status == RUSD_AGAIN);
+	return status;
+}
+
+static Status
+check_next_watch(WatchStream *stream)
+{
+	Rpc *rpc = stream->call->rpc;
+	Watch *watch = stream->unchecked;
+	Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+	SharedSnapshot *shared;
+	Status status = snapshot_current(rpc, &shared);
+
+	range.key = field_of(watch->wish.key);
+	range.range_end = field_of(watch->wish.range_end);
+	work_charge(rpc, 1);
+	if (status == RUSD_OK)
+		status = judge_principal(stream->call, &shared->snapshot, &range.base);
+	if (judge_is_refusal(status) && !stream->has_index && !rpc_control(rpc)->reads_are_local)
+		return await_index(stream);
+	if (judge_is_refusal(status))
+		watch_deny(watch, status);
+	else if (status != RUSD_OK)
+		return status;
+	stream->unchecked = watch->newer;
+	return RUSD_OK;
+}
+
+/* [rpc-33] Returns RUSD_OK if every watch that may send events has its permission. */
+static Status
+check_access(WatchStream *stream)
+{
+	RpcCall *call = stream->call;
+	Status status = snapshot_still_allows(call, NULL);
+
+	if (unlikely(stream->checked_root != call->principal.root))
+	{
+		stream->checked_root = call->principal.root;
+		stream->unchecked = stream->oldest;
+		stream->has_index = false;
+	}
+	while (status == RUSD_OK && unlikely(watch_stream_is_checking(stream)))
+	{
+		if (!watch_stream_may_read(stream))
+			return RUSD_AGAIN;
+		status = stream->awaits_index ? await_index(stream) : check_next_watch(stream);
+	}
+	if (status == RUSD_AGAIN)
+		watch_stream_wake(stream, call->rpc->now_ns + RETRY_NS);
+	return status;
+}
+
 /* ---- the source ---- */
 
 static Status
@@ -726,6 +793,9 @@ watch_stream_next_message(WatchStream *stream, const Output *out)
 	/* While the fragments of a message are being sent, no other message may be sent (WATCH-67). */
 	if (stream->large != NULL && stream->large->watch != NULL)
 		return give_large(stream, out);
+	status = check_access(stream);
+	if (status != RUSD_OK)
+		return status;
 	status = next_answer(stream, out);
 	if (status == RUSD_AGAIN)
 		status = next_events(stream, out);
@@ -803,6 +873,7 @@ watch_stream_end(WatchStream *stream)
 		watch_free(watch);
 	while (stream->newest != NULL)
 		watch_end(stream->newest);
+	set_awaits_index(stream, false);
 	while (stream->is_woken && *woken != stream)
 		woken = &(*woken)->next_woken;
 	if (stream->is_woken)

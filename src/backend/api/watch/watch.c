@@ -122,33 +122,28 @@ watch_refuse(const WatchStream *stream, const WatchWish *wish, Status permission
 }
 
 /*
- * Checks permissions and budgets.  Once confirm.c has confirmed the permissions, they are not checked
- * again while the watch lives.  Without a leader that cannot happen, so the request waits here.
+ * Checks permissions and budgets.  Local state suffices: a member that lags behind a revocation has
+ * no events from after it, and cancels the watch when it catches up.
  *
  * Clients never reopen a cancelled watch, but do reopen a stream that ends with UNAVAILABLE.  So that
  * is the result of a budget that the client's previous connection may still hold.  The request first
  * waits and is checked again, which also keeps the client from retrying in a tight loop.
  */
 static Status
-watch_admit(WatchStream *stream, WatchWish *wish)
+watch_admit(WatchStream *stream)
 {
 	RpcCall *call = stream->call;
 	bool is_retry = stream->retry_ns != 0;
-	bool has_leader = rpc_control(call->rpc)->leader_id != 0;
-	bool is_local = rpc_control(call->rpc)->reads_are_local;
 	SharedSnapshot *shared;
 	Status status;
 
 	if (call->rpc->now_ns < stream->retry_ns)
 		return RUSD_AGAIN;
-	status = snapshot_in_time(call, snapshot_that_allows(call, !has_leader, &shared));
-	wish->unconfirmed_mark = is_local ? 0 : call->verdict.mark;
-	wish->unconfirmed_tag = call->verdict.tag;
+	status = snapshot_in_time(call, snapshot_that_allows(call, false, &shared));
+	if (stream->checked_root == 0)
+		stream->checked_root = call->principal.root;
 	if (status == RUSD_OK)
-	{
-		wish->permitted_index = shared->snapshot.root.applied_index;
 		status = budgets_admit_watch(call, is_retry);
-	}
 	if (status == RUSD_BUDGET_BUSY && !is_retry)
 	{
 		stream->retry_ns = call->rpc->now_ns + BUDGET_WAIT_NS;
@@ -165,7 +160,7 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 	WatchWish wish = wish_of(request);
 	WatchAnswer answer = {.id = -1, .created = true};
 	WatchAnswer *given;
-	Status status = watch_admit(stream, &wish);
+	Status status = watch_admit(stream);
 
 	if (status != RUSD_OK && !judge_is_refusal(status) && status != RUSD_BUDGET_EXCEEDED)
 		return status;
@@ -250,6 +245,9 @@ take_request(RpcCall *call)
 		watch_stream_wake(stream, 0);
 		return RUSD_OK;
 	}
+	/* A request that arrives now must not use the read index of that check. */
+	if (watch_stream_is_checking(stream))
+		return RUSD_AGAIN;
 	/* The step runs again when the client has taken an answer. */
 	if (stream->answer_count == WATCH_ANSWERS)
 	{

@@ -15,3 +15,4 @@ SERVER_OBJS += src/backend/base/ipc/cputhrottle.o
 SERVER_OBJS += src/backend/base/ipc/condition.o
 SERVER_OBJS += src/backend/base/ipc/timeline.o
 SERVER_OBJS += src/backend/base/ipc/timelinefile.o
+SERVER_OBJS += src/backend/base/ipc/withdrawals.o

@@ -43,12 +43,18 @@ typedef struct TokenClaims
 	char *username; /* lives as long as the arena */
 	size_t username_length;
 	uint64_t revision;
-	int64_t expires; /* seconds since 1970 */
+	uint64_t credential; /* token_credential() at the login; 0: the issuer does not add it */
+	int64_t expires;     /* seconds since 1970 */
 } TokenClaims;
 
+/*
+ * Identifies a password hash.  It is never 0, and reveals nothing about the password, because the hash
+ * has a secret salt.
+ */
+extern uint64_t token_credential(Bytes hash);
 /* Makes a token.  Returns RUSD_TOKEN_VERIFY_ONLY if this member has no private key. */
-extern Status jwt_make(Arena *arena, Bytes username, uint64_t revision, uint64_t now_wall_ns,
-					   Bytes *token);
+extern Status jwt_make(Arena *arena, Bytes username, uint64_t revision, uint64_t credential,
+					   uint64_t now_wall_ns, Bytes *token);
 extern Status jwt_read(Arena *arena, Bytes token, uint64_t now_wall_ns, TokenClaims *claims);
 
 #endif /* AUTH_TOKEN_H */

@@ -28,12 +28,15 @@ typedef struct Identity
 	uint64_t revision; /* AuthState.revision of the state from which the user was read */
 	Bytes token;       /* the client's token; data is NULL if a certificate names the user */
 	Bytes name;
-	uint32_t name_hash; /* auth_name_hash() */
-	uint32_t number;    /* AuthUser.number; ENTRY_STRANGER: there is no such user */
-	bool is_admin;      /* the user has the role root */
-	bool is_simple;     /* `token` is a simple token */
-	bool is_old;        /* the JWT is older than the last change of users or roles (AUTH-37) */
-	Bytes *roles;       /* the names of the user's roles */
+	uint32_t name_hash;    /* auth_name_hash() */
+	uint32_t number;       /* AuthUser.number; ENTRY_STRANGER: there is no such user */
+	uint64_t tokens_after; /* AuthUser.tokens_after */
+	uint64_t credential;   /* token_credential(); 0: there is no such user */
+	bool is_admin;         /* the user has the role root */
+	bool is_simple;        /* `token` is a simple token */
+	/* The JWT names no credential, and predates the last change of users or roles (AUTH-37). */
+	bool is_old;
+	Bytes *roles; /* the names of the user's roles */
 	uint32_t role_count;
 	Permissions permissions; /* empty for an administrator */
 	/* The token must be checked again at this time, because it may have expired. */
@@ -60,6 +63,7 @@ typedef struct Identities
 	 */
 	bool is_certified;
 	char certified[CERTIFIED_NAME_BYTES]; /* the name in the certificate; "": it has none */
+	Identity *again; /* the latest result of identify_again() in this iteration, or NULL */
 } Identities;
 
 /*
@@ -73,13 +77,20 @@ typedef struct Identities
 extern Status identify(RpcCall *call, const Snapshot *snapshot, const AuthState *state,
 					   Identity **identity);
 /*
+ * Like identify(), for a call that has been authorized before (call->principal).  Its token may have
+ * expired since.  Returns RUSD_USER_EMPTY or RUSD_INVALID_AUTH_TOKEN if the client must log in, and
+ * RUSD_RIGHTS_CHANGED if its certificate now names another user.
+ */
+extern Status identify_again(const RpcCall *call, const Snapshot *snapshot, const AuthState *state,
+							 Identity **identity);
+/*
  * Returns the name of the call's user, for logs.  Returns the name in a certificate even while
  * authentication is off.  The result is empty if the call names nobody, or if identify() has not
  * found the user.
  */
 extern Bytes identity_name(const RpcCall *call);
 extern void identities_init(Rpc *rpc);
-/* Shrinks a large cache by the tokens that are no longer used.  identities_due() says when. */
+/* Ends an iteration.  Also shrinks a large cache by unused tokens; identities_due() says when. */
 extern void identities_tidy(Rpc *rpc);
 extern uint64_t identities_due(const Rpc *rpc);
 /* Empties the cache, which stays usable. */

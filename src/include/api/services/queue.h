@@ -28,6 +28,7 @@ typedef struct Queue
 
 /* Computes the range of the queue's keys.  The bounds lie in the call's arena. */
 extern Status queue_of(RpcCall *call, Bytes name, Queue *queue);
+extern Etcdserverpb__RangeRequest queue_range(const Queue *queue);
 /*
  * Finds the newest key that was created before the revision `before`.  If `before` is 0, finds the
  * oldest key.  `search` is zero at first, and needs finish_range() if it is abandoned.

@@ -9,7 +9,6 @@
  * Each watch is in one of these places:
  *
  *	ASKED		the applier has been told the range of the watch, but does not look for changes in it yet (ipc/interest.h)
- *	UNCONFIRMED	the client knows of the watch, but only local state has permitted it so far (confirm.c)
  *	WAITING		the watch has had all events up to the revision WatchHub.seen.  Each turn looks at newer changes, once for all
  *				watches in this place, and finds those that a change concerns
  *	QUEUED		the watch begins in the past, and waits until it may catch up (catchup.c)
@@ -25,7 +24,7 @@
  *
  * Each file calls only those that come after it: watch.c (requests), stream.c (what a stream
  * sends), hub.c (the places above, which watches a change concerns, and the turn), catchup.c (which
- * resumed watches may read), confirm.c (permissions), plan.c (which revisions a watch may skip).
+ * resumed watches may read), plan.c (which revisions a watch may skip).
  *
  * src/include/api/watch/watch.h
  */
@@ -59,7 +58,6 @@ typedef enum WatchPlace
 	WATCH_WAITING,
 	WATCH_SEARCHED,
 	WATCH_ASKED,
-	WATCH_UNCONFIRMED,
 	WATCH_QUEUED,
 	WATCH_DUE,
 	WATCH_BEHIND,
@@ -109,11 +107,7 @@ typedef struct WatchWish
 	int64_t id;
 	int64_t start; /* the first revision whose events are wanted; 0: only events from now on */
 	uint8_t options;
-	bool is_traced;          /* Watch.bytes ends with the time of its creation */
-	uint8_t unconfirmed_tag; /* the auth_tag() that belongs to unconfirmed_mark */
-	/* The auth_mark() of the local state that has permitted it.  0: it needs no confirmation. */
-	uint32_t unconfirmed_mark;
-	uint64_t permitted_index; /* the applied index of that state */
+	bool is_traced; /* Watch.bytes ends with the time of its creation */
 } WatchWish;
 
 struct Watch
@@ -136,9 +130,7 @@ struct Watch
 	Watch *next_found;    /* the next watch that the present search has found */
 	uint64_t ticket;      /* while ASKED: the ticket from interest_add() */
 	WatchAnswer *created; /* while ASKED: the answer to the client's request, which must wait */
-	uint64_t read_round;  /* while UNCONFIRMED: the round of read indexes that it waits for */
-	uint64_t created_ns;  /* while UNCONFIRMED: since when */
-	Status denied;        /* why its confirmation has failed; it is cancelled instead of reading */
+	Status denied;        /* why it has lost its permission; it is cancelled instead of reading */
 	uint64_t since_ns;    /* when it was queued, and later when it was admitted; 0: neither */
 	TAILQ_ENTRY(Watch) running_link;
 	bool is_running; /* it is in CatchUp.running */
@@ -202,14 +194,6 @@ typedef struct CatchUp
 	bool has_yielded;     /* they have not read since they were last paused */
 } CatchUp;
 
-/* The watches that wait for a read index (confirm.c). */
-typedef struct Confirmation
-{
-	WatchList watches;   /* oldest first */
-	uint64_t read_round; /* it covers the watches of this round and of earlier ones */
-	uint64_t read_index; /* 0: not known yet */
-} Confirmation;
-
 struct WatchHub
 {
 	Rpc *rpc;
@@ -221,7 +205,6 @@ struct WatchHub
 	WatchList asked; /* all watches that are ASKED, in the order of their requests */
 	WatchList behind;
 	CatchUp catch_up;
-	Confirmation confirmation;
 	/* how many watches are WAITING, and how many watches are SEARCHED */
 	uint32_t waiting[WATCH_SEARCHED + 1];
 	uint32_t late;             /* how many watches still have something to read */
@@ -309,6 +292,11 @@ struct WatchStream
 	uint64_t
 		retry_ns; /* when a request that a budget has refused is checked again; 0: none waits */
 	bool has_canceled; /* the client has cancelled a watch */
+	/* After a withdrawal, the stream checks all its watches before it continues [rpc-33]. */
+	uint64_t checked_root; /* the Principal.root for which the latest check has begun */
+	Watch *unchecked;      /* this watch and all newer ones remain */
+	bool awaits_index;     /* a denial needs a read index; counts in ReadRounds.streams */
+	bool has_index;
 	/* The answers to requests wait in this ring, in the order of the requests. */
 	uint32_t first_answer;
 	uint32_t answer_count;
@@ -318,6 +306,12 @@ struct WatchStream
 	Bytes rest;
 	LargeRevision *large; /* NULL until the stream has a large revision to send */
 };
+
+static inline bool
+watch_stream_is_checking(const WatchStream *stream)
+{
+	return stream->unchecked != NULL || stream->awaits_index;
+}
 
 /* ---- plan.c ---- */
 /* The watch has scanned `changes` changes for WatchHub.batch.  Queues a plan if few were events. */
@@ -330,15 +324,6 @@ extern bool watch_plan_covers(const Watch *watch, int64_t revision);
 /* Returns the first revision from this one on that may have events for the watch. */
 extern int64_t watch_plan_next(const Watch *watch, int64_t revision);
 extern void watch_plan_drop(Watch *watch);
-
-/* ---- confirm.c ---- */
-/* Call it before the watch becomes UNCONFIRMED. */
-extern void confirm_begin(Watch *watch);
-/*
- * Returns the oldest UNCONFIRMED watch if its *verdict is known, or else NULL.  The caller must give
- * it another place and call this again, in every iteration.
- */
-extern Watch *confirm_next(WatchHub *hub, Status *verdict);
 
 /* ---- catchup.c ---- */
 /* Must this watch, which begins in the past, pass through the queue? */
@@ -374,6 +359,8 @@ extern void watch_to_place(Watch *watch, WatchPlace place);
  * WatchPlace.  `found` is true if some of these events concerned the watch.
  */
 extern void watch_has_read(Watch *watch, bool found);
+/* Makes the stream cancel the watch, with this reason. */
+extern void watch_deny(Watch *watch, Status reason);
 /* Makes a watch WAITING.  Call it when the watch has had all events up to WatchHub.seen. */
 extern void watch_has_caught_up(Watch *watch);
 /*

@@ -113,7 +113,7 @@ RUSD_STATUS(AUTH_OLD_REVISION, 3, "etcdserver: revision of auth store is old")
 RUSD_STATUS(NO_PASSWORD_USER, 2, "auth: authentication failed, password was given for no password user")
 RUSD_STATUS(TOKEN_VERIFY_ONLY, 2, "auth: token signing attempted with verify-only key")
 RUSD_STATUS(PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")
-/* Users or roles have changed since the check.  The server tries again; no client sees this. */
+/* Users or roles have changed since the check.  A write is tried again, and a stream ends. */
 RUSD_STATUS(RIGHTS_CHANGED, 14, "rusd: users or roles have changed")
 RUSD_STATUS(TOO_MANY_USERS, 8, "rusd: user limit reached: delete a user before adding another")
 RUSD_STATUS(PASSWORD_HAS_NUL, 3, "rusd: a password cannot contain a NUL byte")

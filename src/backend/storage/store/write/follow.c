@@ -199,6 +199,7 @@ auth_state_enforced(const Snapshot *snapshot, AuthState *state)
 	state->is_standby = true;
 	status = find_follow_record(snapshot, &record);
 	state->enabled = record.auth_enabled != 0;
+	state->source_revision = record.auth_revision;
 	/* A salvage may have lost the record.  Only a source without root was certainly open. */
 	if (status == RUSD_NOT_FOUND)
 	{
@@ -467,6 +468,7 @@ import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 	Status refusal = RUSD_OK;
 	Status status = RUSD_OK;
 
+	store->withdrawn = ALL_USER_BUCKETS; /* a standby logs no restrictions */
 	for (uint32_t i = 0; i < follow->count && status == RUSD_OK && result->status == RUSD_OK;
 		 i++, item = auth_item_next(item))
 	{

@@ -68,7 +68,7 @@ $(call cluster, crash,        torture)
 $(call cluster, data-repair,  data_repair)
 $(call cluster, eviction,     small_cache lost_writes)
 $(call cluster, histories,    checkers pasts)
-$(call cluster, members,      members transfer moved locks rights corrupt identity locktable)
+$(call cluster, members,      members transfer moved locks rights withdrawal corrupt identity locktable)
 $(call cluster, tls,          tls tls_library tls_files peer_secret)
 $(call cluster, wal-repair,   wal_repair)
 $(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover watches witness,$(call cluster,$(name),$(name)))
@@ -95,7 +95,7 @@ $(call suite, check-locks, all, test/cluster/locks.py)
 
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
-$(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py -n0)
+$(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py test/clients/bystanders.py::test_api_server -n0)
 $(call suite, check-telemetry,        all otlp,             $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
@@ -134,7 +134,7 @@ SHARDS := $(ASAN_SHARDS:%=asan-%) asan-units modes clang fuzz compat libraries c
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 
 $(call suite, shard-corruption,  all,               --tiers=long test/cluster/corruption.py)
-$(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutations.py test/operator/sensitivity.py)
+$(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutations.py test/operator/sensitivity.py test/cluster/withdrawal.py::test_mutation)
 # Compiling is a large part of a sanitized shard, so only one of them builds the test programs.
 COMPILED_TESTS := test/unit test/sim test/fuzz
 $(call suite, check-compiled,  unit-programs fuzz-programs $(SIM_PROGRAMS),  $(COMPILED_TESTS))

@@ -53,5 +53,5 @@ inject-simulators: inject-build
 # The programs that catch mutations, in the build that has them.
 MUTATION_UNITS := $(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt))
 faults-build:
-	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/archive_simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS)))
+	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/archive_simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS))) $(BUILD)-faults/rusd_mutant
 .PHONY: faults-build

@@ -17,7 +17,7 @@ import re
 import shutil
 import ssl
 import subprocess
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional, Sequence
 
 from node import PATIENCE, TOP, Failure, free_ports, wait_until
 
@@ -60,9 +60,11 @@ def build() -> None:
 
 class ControlPlane:
     """prefix: of its keys, so that several can have one server.  compaction: how often it removes older revisions.  is_controlled: it has
-    controllers."""
+    controllers.  flags: further ones for the API server."""
 
-    def __init__(self, endpoints: List[str], directory: str, prefix: str = "/test", compaction: str = "5s", is_controlled: bool = True) -> None:
+    def __init__(self, endpoints: List[str], directory: str, prefix: str = "/test", compaction: str = "5s", is_controlled: bool = True,
+                 flags: Sequence[str] = ()) -> None:
+        self.flags = flags
         self.endpoints, self.directory, self.prefix, self.compaction, self.is_controlled = endpoints, directory, prefix, compaction, is_controlled
         self.port, self.controllers_port = free_ports(2)
         self.key = os.path.join(directory, "accounts.key")
@@ -102,7 +104,8 @@ class ControlPlane:
             "kube-apiserver", "--etcd-servers=" + ",".join(self.endpoints), "--etcd-prefix=" + self.prefix, "--etcd-compaction-interval=" + self.compaction,
             "--bind-address=127.0.0.1", "--secure-port=%d" % self.port, "--cert-dir=certificates", "--token-auth-file=tokens", "--authorization-mode=RBAC",
             "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=accounts.key",
-            "--service-account-signing-key-file=accounts.key", "--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none")
+            "--service-account-signing-key-file=accounts.key", "--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none",
+            *self.flags)
         wait_until(self.is_ready, "the API server is ready", seconds, every=0.2)
         if self.is_controlled:
             self.start_controllers()

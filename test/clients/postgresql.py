@@ -35,7 +35,7 @@ def as_somebody() -> list[str]:
 class Machine:
     """A member, and Patroni with PostgreSQL beside it."""
 
-    def __init__(self, options: argparse.Namespace, member: Member, cluster: Cluster) -> None:
+    def __init__(self, options: argparse.Namespace, member: Member, cluster: Cluster, **login: str) -> None:
         self.member, self.program = member, options.patroni
         self.rest, self.sql = free_ports(2)
         self.directory = os.path.join(cluster.directory, "postgresql-" + member.name)
@@ -47,7 +47,7 @@ class Machine:
         with open(self.configuration, "w") as f:
             json.dump({
                 "scope": "two", "name": member.name, "restapi": {"listen": rest, "connect_address": rest},
-                "etcd3": {"hosts": [m.endpoint for m in cluster.members.values()]},
+                "etcd3": {"hosts": [m.endpoint for m in cluster.members.values()], **login},
                 "bootstrap": {"dcs": {"ttl": LEASE_S, "loop_wait": 1, "retry_timeout": 3, "postgresql": {"use_pg_rewind": True}}},
                 "postgresql": {
                     "listen": sql, "connect_address": sql, "data_dir": self.data, "bin_dir": options.postgresql, "pg_hba": trusted,

@@ -15,7 +15,8 @@ from node import CRASH, check
 # Each conversation gets a new server, which zero-fills its WAL segments, so those are small.
 FLAGS = " --log-level=error --quota-mode=etcd --wal-segment-size=1MiB"
 # The steps that must differ from etcd, on purpose.
-EXEMPT = {"auth-grant-permission-same-key-quirk": [6, 8],  # D69
+EXEMPT = {"err-no-leader": [12],   # D73
+          "auth-grant-permission-same-key-quirk": [6, 8],  # D69
           "auth-user-add": [13, 15],                        # D80
           "http-cors": [1, 2, 3, 4, 5, 6],                  # D81
           "http-cors-list": [2, 3, 5],

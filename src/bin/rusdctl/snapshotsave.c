@@ -26,6 +26,7 @@ typedef struct Save
 	uint64_t size;
 	uint64_t database_bytes; /* without the digest */
 	const char *version;
+	int64_t unconfirmed_revision; /* 0, unless the member had lost its quorum */
 } Save;
 
 static Save save;
@@ -180,6 +181,8 @@ take_answers(Rpc *stream, void (*take)(Bytes data), Progress *progress)
 			progress->all = save.size + answer->remaining_bytes;
 		if (save.version == NULL && answer->version != NULL && *answer->version != '\0')
 			save.version = ctl_printf("%s", answer->version);
+		if (answer->header != NULL && answer->header->raft_term == 0)
+			save.unconfirmed_revision = answer->header->revision;
 		progress_show(progress, save.size);
 		protobuf_c_message_free_unpacked(message, NULL);
 	}
@@ -339,6 +342,10 @@ run_snapshot_save(int argc, char **argv)
 		ctl_fail(status, "%s", why.text);
 	if (is_stream)
 		snapshot_stream_end();
+	if (save.unconfirmed_revision != 0)
+		ctl_complain("Warning: the member has lost its quorum, so the snapshot may lack "
+					 "acknowledged writes after revision %" PRId64,
+					 save.unconfirmed_revision);
 	if (!to_stdout)
 	{
 		snapshot_finish(argv[0], true);

@@ -148,12 +148,60 @@ test_requests(void **state)
 				   RUSD_NOT_SUPPORTED_FOR_LEARNER);
 }
 
+/* TXN-35, TXN-36.  In each branch, 's' is a serializable range and 'l' a linearizable one. */
+static void
+test_serializable_txn(void **state)
+{
+	static const char *const branches[] = {"", "s", "l", "ss", "sl", "ls"};
+	Etcdserverpb__RangeRequest ranges[2] = {ETCDSERVERPB__RANGE_REQUEST__INIT,
+											ETCDSERVERPB__RANGE_REQUEST__INIT};
+	Etcdserverpb__RequestOp ops[2] = {ETCDSERVERPB__REQUEST_OP__INIT,
+									  ETCDSERVERPB__REQUEST_OP__INIT};
+	Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
+
+	(void) state;
+	config.learner_serves = true;
+	compare.key = ranges[0].key = ranges[1].key = data_of(bytes_of("k"));
+	ranges[1].serializable = true;
+	for (int i = 0; i < 2; i++)
+	{
+		ops[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+		ops[i].request_range = &ranges[i];
+	}
+	for (size_t i = 0; i < 2 * lengthof(branches) * lengthof(branches); i++)
+	{
+		const char *success = branches[i / 2 % lengthof(branches)];
+		const char *failure = branches[i / 2 / lengthof(branches)];
+		Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+		Etcdserverpb__Compare *compares[] = {&compare};
+		Etcdserverpb__RequestOp *listed[2][2];
+		Client *client;
+
+		txn.n_compare = i % 2;
+		txn.compare = compares;
+		for (txn.success = listed[0]; success[txn.n_success] != '\0'; txn.n_success++)
+			txn.success[txn.n_success] = &ops[success[txn.n_success] == 's'];
+		for (txn.failure = listed[1]; failure[txn.n_failure] != '\0'; txn.n_failure++)
+			txn.failure[txn.n_failure] = &ops[failure[txn.n_failure] == 's'];
+		client = call_begin("/etcdserverpb.KV/Txn", &txn);
+		if (i < 2 || strchr(success, 'l') != NULL || strchr(failure, 'l') != NULL)
+			expect_read_by_leader(client);
+		else
+		{
+			assert_true(client->answered);
+			assert_string_equal(client->text, "");
+			call_end(client);
+		}
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_every_method, setup_learner, teardown_learner),
 		cmocka_unit_test_setup_teardown(test_requests, setup_learner, teardown_learner),
+		cmocka_unit_test_setup_teardown(test_serializable_txn, setup_learner, teardown_learner),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

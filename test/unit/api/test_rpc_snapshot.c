@@ -9,6 +9,7 @@
 #include <openssl/sha.h>
 
 #include "../fixtures/rpc_fixture.h"
+#include "base/ipc/positions.h"
 #include "base/ipc/root.h"
 #include "etcdformat/bolt/read.h"
 
@@ -167,12 +168,89 @@ is_given_up(void **state)
 	assert_int_equal(handled(METHOD_SNAPSHOT, 8), 2);
 }
 
+static void
+pass_seconds(int seconds)
+{
+	for (int i = 0; i < seconds; i++)
+	{
+		later(SECOND);
+		front_rest(rpc);
+	}
+}
+
+static void
+set_leader(uint64_t leader_id, bool is_electing)
+{
+	control.reads_are_local = 0;
+	control.leader_id = leader_id;
+	control.is_electing = is_electing;
+	set_control();
+}
+
+static void
+expect_saved(Client *client, bool is_confirmed)
+{
+	Etcdserverpb__SnapshotResponse *message;
+
+	for (int i = 0; i < 100 && !client->answered; i++)
+		turn();
+	assert_true(client->answered);
+	message = next_message(client);
+	assert_int_equal(message->header == NULL, is_confirmed);
+	assert_true(is_confirmed || (message->header->raft_term == 0 && message->header->revision > 0));
+	etcdserverpb__snapshot_response__free_unpacked(message, NULL);
+	call_end(client);
+}
+
+/* MAINT-54.  The election timeout is 1 s. */
+static void
+waits_for_a_leader(void **state)
+{
+	Client *client;
+
+	(void) state;
+	atomic_store(&fixture->shm->positions->applied_index, 50);
+	set_leader(MEMBER_ID + 1, false);
+	client = begin_snapshot();
+	pass_seconds(1);
+	assert_true(answer_read_index(RUSD_OK, 51));
+	pass_seconds(6);
+	expect_failure(client, RUSD_SNAPSHOT_UNCONFIRMED);
+
+	/* A failover is no loss of the quorum. */
+	client = begin_snapshot();
+	pass_seconds(2);
+	set_leader(0, false);
+	pass_seconds(1);
+	set_leader(0, true);
+	pass_seconds(2);
+	assert_false(client->answered);
+	set_leader(MEMBER_ID + 2, false);
+	assert_true(answer_read_index(RUSD_OK, 50));
+	expect_saved(client, true);
+
+	client = begin_snapshot();
+	pass_seconds(2);
+	set_leader(0, false);
+	pass_seconds(2);
+	expect_saved(client, false);
+
+	/* Nor can an endless election prevent the backup. */
+	set_leader(0, true);
+	client = begin_snapshot();
+	pass_seconds(6);
+	expect_saved(client, false);
+	assert_true(answer_read_index(RUSD_OK, 50));
+	turn();
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(is_framed_as_by_etcd),
 		TEST(is_given_up),
+		TEST(waits_for_a_leader),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

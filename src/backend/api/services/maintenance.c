@@ -685,10 +685,10 @@ enum
 
 /*
  * The most bytes that a message has besides its blob.  HEAD_MAX counts remaining_bytes, and the tag
- * and the length of the blob.  TAIL_MAX counts the version.
+ * and the length of the blob.  TAIL_MAX counts the version, and a header with a revision.
  */
 #define HEAD_MAX (1 + 10 + 1 + 5)
-#define TAIL_MAX (2 + VERSION_BYTES)
+#define TAIL_MAX (2 + VERSION_BYTES + 2 + 1 + 10)
 
 typedef struct FileStream
 {
@@ -704,8 +704,9 @@ typedef struct FileStream
 	Bytes head;
 	Bytes tail; /* what the message has after the bytes of the file */
 	uint8_t small[HEAD_MAX + DIGEST_BYTES + TAIL_MAX];
-	uint8_t version[TAIL_MAX]; /* the field with the version, at the end of each message */
-	size_t version_length;
+	uint8_t suffix[TAIL_MAX]; /* the fields at the end of each message */
+	size_t suffix_length;
+	uint64_t leader_ns; /* when the call began, or last saw a leader or an election */
 } FileStream;
 
 /* ---- the messages ---- */
@@ -744,7 +745,7 @@ snapshot_stream_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage 
 		at = put_frame(at, FIELD_BLOB, stream->of_file);
 	}
 	stream->head = (Bytes){stream->small, (size_t) (at - stream->small)};
-	stream->tail = (Bytes){stream->version, stream->version_length};
+	stream->tail = (Bytes){stream->suffix, stream->suffix_length};
 	message->length = stream->head.length + stream->of_file + stream->tail.length;
 	if (status != RUSD_OK || message->last)
 		stream->call->answer.status = status;
@@ -851,35 +852,72 @@ measure_slice(RpcCall *call)
 	return call_answer_stream(call, &stream->source, false);
 }
 
-Status
-maintenance_snapshot(RpcCall *call)
+/*
+ * A member without a leader first waits for one, long enough for every other member's election
+ * timeout to expire.  The wait ends before the call would time out.
+ */
+static bool
+has_lost_quorum(RpcCall *call)
 {
-	FileStream *stream;
-	SharedSnapshot *shared;
-	char version[VERSION_BYTES];
-	Status status;
+	Rpc *rpc = call->rpc;
+	const ControlState *control = rpc_control(rpc);
+	FileStream *stream = call->state;
 
-	call->keeps = true;
-	status = snapshot_for_read(call, true, &shared);
+	if (control->leader_id != 0 || control->is_electing)
+		stream->leader_ns = rpc->now_ns;
+	return control->leader_id == 0 &&
+		   rpc->now_ns >= Min(stream->leader_ns + rpc->election_ns * 3 / 2,
+							  call->begun_ns + rpc->request_limit_ns - NS_PER_S);
+}
+
+static Status
+snapshot_overdue(RpcCall *call)
+{
+	return call->rpc->now_ns - call->begun_ns >= call->rpc->request_limit_ns
+			   ? RUSD_SNAPSHOT_UNCONFIRMED
+			   : RUSD_AGAIN;
+}
+
+/*
+ * Each message has the storage version (MAINT-52).  A header without a term marks a state that no
+ * leader has confirmed (D74).
+ */
+static Status
+make_suffix(FileStream *stream, const Snapshot *snapshot, bool is_unconfirmed)
+{
+	char version[VERSION_BYTES];
+	uint8_t *at = stream->suffix;
+	Status status = store_cluster_version(snapshot, version, sizeof(version));
+
+	if (status == RUSD_OK && version[0] != '\0')
+		at = put_bytes_field(at, FIELD_VERSION, version, strlen(version));
+	if (is_unconfirmed)
+		at += header_encode(NULL, snapshot->root.revision, at);
+	stream->suffix_length = (size_t) (at - stream->suffix);
+	return status;
+}
+
+/* The read is linearizable, unless the quorum is lost: then this may be the last copy of the data. */
+static Status
+snapshot_stream_begin(RpcCall *call)
+{
+	FileStream *stream = call->state;
+	SharedSnapshot *shared;
+	Status status = snapshot_for_read(call, false, &shared);
+	bool is_unconfirmed = status == RUSD_AGAIN && has_lost_quorum(call);
+
+	if (is_unconfirmed)
+		status = snapshot_for_read(call, true, &shared);
+	call->last_word = status == RUSD_AGAIN && !call->waits_for_others ? snapshot_overdue : NULL;
 	if (status != RUSD_OK)
 		return status;
-	stream = arena_zalloc(&call->arena, sizeof(*stream));
-	if (stream == NULL)
-		return RUSD_MEMORY_EXCEEDED;
 	stream->source = (NetSource){
 		.pull = snapshot_stream_pull, .close = snapshot_stream_close, .next = snapshot_stream_next};
-	stream->call = call;
-	call->state = stream;
 	call->on_gone = measuring_gone;
 	call->bounded = false;
 	call->kept = snapshot_reference(shared);
 	stream->digest = digest_begin();
-	/* Each message has the storage version (MAINT-52). */
-	status = store_cluster_version(&shared->snapshot, version, sizeof(version));
-	if (status == RUSD_OK && version[0] != '\0')
-		stream->version_length =
-			(size_t) (put_bytes_field(stream->version, FIELD_VERSION, version, strlen(version)) -
-					  stream->version);
+	status = make_suffix(stream, &shared->snapshot, is_unconfirmed);
 	if (status == RUSD_OK)
 		status = export_create(&shared->snapshot, &call->arena, &stream->export);
 	if (status == RUSD_OK && stream->digest == NULL)
@@ -889,6 +927,20 @@ maintenance_snapshot(RpcCall *call)
 	call->on_gone = NULL;
 	snapshot_stream_give_back(stream);
 	return status;
+}
+
+Status
+maintenance_snapshot(RpcCall *call)
+{
+	FileStream *stream = arena_zalloc(&call->arena, sizeof(*stream));
+
+	if (stream == NULL)
+		return RUSD_MEMORY_EXCEEDED;
+	stream->call = call;
+	stream->leader_ns = call->rpc->now_ns;
+	call->state = stream;
+	call->keeps = true;
+	return call_go_on(call, snapshot_stream_begin);
 }
 
 /* ==== the service grpc.health.v1.Health ==== */

@@ -398,16 +398,25 @@ typedef struct ReadTxn
 
 /* A nested transaction does not count as a range, even if it only reads (TXN-35, TXN-37). */
 static bool
-only_ranges(Etcdserverpb__RequestOp *const *ops, size_t count, bool *serializable)
+only_ranges(Etcdserverpb__RequestOp *const *ops, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-	{
 		if (ops[i]->request_case != CASE(RANGE))
 			return false;
-		if (!ops[i]->request_range->serializable)
-			*serializable = false;
-	}
 	return true;
+}
+
+/* Only a range can ask for a stale state, so comparisons alone are linearizable (D73). */
+static bool
+is_serializable(const Etcdserverpb__TxnRequest *txn)
+{
+	for (size_t i = 0; i < txn->n_success; i++)
+		if (!txn->success[i]->request_range->serializable)
+			return false;
+	for (size_t i = 0; i < txn->n_failure; i++)
+		if (!txn->failure[i]->request_range->serializable)
+			return false;
+	return txn->n_success + txn->n_failure > 0;
 }
 
 /* Checks the revisions of all ranges before the first one is read (TXN-30). */
@@ -463,15 +472,10 @@ measure_and_answer_txn(RpcCall *call)
 static Status
 read_txn(RpcCall *call)
 {
-	const Etcdserverpb__TxnRequest *txn = call->request;
-	bool serializable = true;
 	SharedSnapshot *shared;
 	ReadTxn *read;
-	Status status;
+	Status status = snapshot_for_read(call, is_serializable(call->request), &shared);
 
-	only_ranges(txn->success, txn->n_success, &serializable);
-	only_ranges(txn->failure, txn->n_failure, &serializable);
-	status = snapshot_for_read(call, serializable, &shared);
 	if (status != RUSD_OK)
 		return status;
 	if (!response_admit(call, READ_MEMORY))
@@ -569,9 +573,8 @@ kv_txn(RpcCall *call)
 	SharedSnapshot *shared;
 	TxnState *state;
 	uint64_t length;
-	bool serializable;
-	bool only_reads = only_ranges(txn->success, txn->n_success, &serializable) &&
-					  only_ranges(txn->failure, txn->n_failure, &serializable);
+	bool only_reads =
+		only_ranges(txn->success, txn->n_success) && only_ranges(txn->failure, txn->n_failure);
 	Status status;
 
 	/* A learner that serves gets all transactions here, because intercept() does not look into them. */

@@ -138,3 +138,5 @@ RUSD_STATUS(BUDGET_BUSY, 14, "rusd: the user's budget of watches or connections 
 RUSD_STATUS(DATA_CORRUPT, 15, "rusd: the data file is corrupt, and writes are refused until it is repaired: see rusdctl verify and rusdctl salvage")
 /* Not USER_EMPTY, from which an older rusdctl follow concludes that the standby was promoted. */
 RUSD_STATUS(STANDBY_PROTECTED, 16, "rusd: this standby has data of a cluster with authentication: use a current rusdctl, as a user with the root role")
+/* Not UNAVAILABLE, after which etcd's client repeats a snapshot without end. */
+RUSD_STATUS(SNAPSHOT_UNCONFIRMED, 9, "rusd: this member could not confirm in time that it has all acknowledged writes: use another member, or stop this one and accept what it has with `rusdctl snapshot save --data-dir DIR NEW_FILE`")

@@ -14,6 +14,8 @@ import socket
 import subprocess
 import threading
 from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
@@ -28,6 +30,10 @@ from writers import Writers, hashes_agree
 pytestmark = pytest.mark.slow
 
 FROM_ETCD = pytest.param("etcd", marks=[pytest.mark.manual, pytest.mark.clients])
+
+
+def killing(nodes: Iterable[Node]) -> str:
+    return "--stop-command=kill -KILL " + " ".join(str(node.pid) for node in nodes)
 
 
 class Tools:
@@ -45,8 +51,11 @@ class Tools:
         return Running(self.ctl, [node.endpoint for node in new], *self.words(old, new[0].directory), *words)
 
     def switch(self, old: Sequence[Node], new: Sequence[Node], *words: str) -> str:
-        done = self.run(new, *self.words(old, new[0].directory), "--switch", *words)
+        """Kills the old members."""
+        done = self.run(new, *self.words(old, new[0].directory), "--switch", killing(old), *words)
         check(done.returncode == 0 and "is serving" in done.stdout, "the switch: %s%s" % (done.stdout, done.stderr))
+        for node in old:
+            node.wait()
         return done.stdout
 
 
@@ -89,7 +98,7 @@ def test_too_old(server: str, ctl: str, etcd: str) -> None:
     if not has_to_be_upgraded(tools):
         pytest.skip("this etcd can be followed")
     with Node(tools.old) as old, Node(tools.server) as new:
-        for switch in ([], ["--switch"]):
+        for switch in ([], ["--switch", killing([old])]):
             done = tools.run([new], *tools.words([old], new.directory), *switch)
             check(done.returncode != 0 and "upgrade it first" in done.stderr, done.stderr)
         client = Client(old.endpoint)
@@ -109,14 +118,12 @@ def test_everything_comes(tools: Tools) -> None:
         tools.run([old], *ROOT, "del", "k", "--prefix")
         tools.run([old], *ROOT, "user", "add", "late:late")
         tools.run([old], *ROOT, "lease", "grant", "1000")
+        expected, before = told(tools.ctl, old), revision_of(old)
         tools.switch([old], [new], *ROOT)
-        expected, found = told(tools.ctl, old), told(tools.ctl, new)
+        found = told(tools.ctl, new)
         for mine, wanted in zip(found, expected):
             check(mine == wanted, "told %r\ninstead of %r" % (mine[:1000], wanted[:1000]))
         check(len(found) == len(expected), "%d lines instead of %d" % (len(found), len(expected)))
-        before = revision_of(old)
-        done = tools.run([old], *ROOT, "put", "k1", "too late")
-        check("corrupt" in done.stderr, "the old one takes no writes: %s" % done.stderr)
         done = tools.run([new], "--user", "late:late", "put", "k1", "a")
         check("permission denied" in done.stderr, "users have their rights: %s" % done.stderr)
         done = tools.run([new], *ROOT, "put", "k1", "next")
@@ -164,7 +171,7 @@ def test_refused(tools: Tools) -> None:
         client = Client(old.endpoint)
         alarm = {"memberID": 5, "alarm": 2}
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1, **alarm))
-        done = tools.run([new], *tools.words([old], new.directory), "--switch")
+        done = tools.run([new], *tools.words([old], new.directory), "--switch", killing([old]))
         check(done.returncode != 0 and "CORRUPT alarm" in done.stderr, done.stderr)
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=2, **alarm))
         client.put(b"a", b"1")
@@ -195,8 +202,7 @@ def test_what_has_ended(tools: Tools) -> None:
                 client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=number))
             wait_until(lambda: revision_of(new) == revision_of(old), "the new one has all")
             tools.run([old], "compaction", "%d" % revision_of(old))
-            said = tools.switch([old], [new])
-        check("in 900 s" in said, "it tells when the old members have to be gone: %s" % said)
+            tools.switch([old], [new])
         leases = tools.run([new], "lease", "list").stdout.split()
         check(leases[-1] == "%016x" % 1 and "%016x" % 2 not in leases and "%016x" % 3 not in leases, "leases: %s" % leases)
         client.close()
@@ -268,12 +274,35 @@ def test_stopped_first(tools: Tools) -> None:
                 check("corrupt" in str(error_of(client.put, b"a", b"late")), "members that may still be stopped take no writes")
                 obey_rusdctl(tools.ctl, quoted(done.stderr, "alarm disarm"), new.directory)
                 client.put(b"a", b"%d" % number)
-            said = tools.switch([old], [new], "--stop-command", "kill -KILL %d; exit 5" % old.pid)
-            check("Stop the members" not in said, "nothing is left to do: %s" % said)
-            old.wait()
+            tools.switch([old], [new], killing([old]) + "; exit 5")
             check("1" in tools.run([new], "get", "a").stdout, "the new one serves")
             wait_until(lambda: command.process.poll() is not None, "the command that followed ends")
         client.close()
+
+
+def test_stopped_by_hand(tools: Tools) -> None:
+    """A switch without a stop command blocks no writes.  Its advice waits for every old member, even one that --from omits."""
+    with Cluster(tools.old, 3) as before, Node(tools.server) as new, ThreadPoolExecutor() as pool:
+        before.start()
+        first, *others = before.members.values()
+        for omission in ([], ["--stop-command="]):
+            done = tools.run([new], *tools.words([first], new.directory), "--switch", *omission)
+            check(done.returncode == 128 and "needs --stop-command" in done.stderr, done.stderr)
+            do(tools, first, "put a acknowledged")
+        check("follows another" in tools.run([new], "--command-timeout=1s", "get", "a").stderr, "the new cluster serves no empty store")
+        said = Path(new.directory, "said")
+        said.touch()
+        switch = pool.submit(obey_rusdctl, tools.ctl, "%s 2>said" % quoted(done.stderr, "follow"), new.directory)
+        try:
+            wait_until(lambda: "stop all old members now" in said.read_text() or switch.done(), "it waits for the operator")
+            check("corrupt" in tools.run([first], "put", "a", "late").stderr, "writes are blocked: %s" % said.read_text())
+            first.stop(signal.SIGKILL)
+            wait_until(lambda: any(member.endpoint in said.read_text() for member in others) or switch.done(), "it waits for the other members")
+            check("follows another" in tools.run([new], "--command-timeout=1s", "get", "a").stderr, "the new cluster does not serve yet")
+        finally:
+            for member in before.members.values():
+                member.stop(signal.SIGKILL)
+        check("is serving" in switch.result() and "acknowledged" in tools.run([new], "get", "a").stdout, said.read_text())
 
 
 def test_interrupted_while_stopping(tools: Tools) -> None:
@@ -316,7 +345,7 @@ def test_alarm_of_another_switch(tools: Tools) -> None:
         alarm = {"memberID": 0x666f6c6c6f770001, "alarm": 2}
         client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1, **alarm))
         tools.run([new], "put", "own", "data")
-        done = tools.run([new], *tools.words([old], new.directory), "--switch")
+        done = tools.run([new], *tools.words([old], new.directory), "--switch", killing([old]))
         check(done.returncode != 0 and "alarm disarm" in done.stderr, done.stderr)
         check(len(client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms) == 1, "the alarm stays")
         client.close()
@@ -335,23 +364,19 @@ def test_disturbed(tools: Tools) -> None:
 
         def switch() -> Running:
             """Returns when no more writes are taken there, or the switch is over."""
-            command = tools.follow([old], [new], "--switch", "--command-timeout=10s")
+            command = tools.follow([old], [new], "--switch", "--command-timeout=10s", "--stop-command=true")
             wait_until(lambda: before.call("Maintenance/Alarm", before.message("AlarmRequest")).alarms or command.process.poll() is not None,
                        "the switch is under way", every=0.001)
             return command
         with switch() as command, standing_still(new.pid, *children_of(new.pid)):
-            failed = command.ended() != 0
-        if any("it is not known whether the new cluster serves" in line for line in command.complaints):
-            check(not takes_writes(before), "both may take writes: %s" % command.complaints)        # it stood still in the very last step
-        else:
-            check(takes_writes(before) == failed and takes_writes(after) != failed, "one takes writes: %s %s" % (failed, command.complaints))
-        if failed:
-            with switch() as command:
-                command.process.kill()
-            if not takes_writes(after):
-                done = tools.run([new], *tools.words([old], new.directory), "--switch")
-                check(done.returncode == 0 or takes_writes(after), "the switch: %s%s" % (done.stdout, done.stderr))
-            check(takes_writes(after) and not takes_writes(before), "the switch was made at last")
+            check(command.ended() != 0, "the switch cannot finish: %s" % command.complaints)
+        is_blocked = any("the old cluster rejects writes" in line for line in command.complaints)       # it had reached the stop command
+        check(takes_writes(before) != is_blocked and not takes_writes(after), "it says which one takes writes: %s" % command.complaints)
+        with switch() as command:
+            command.process.kill()
+        check(not takes_writes(after), "the new one waits for the old one to stop")
+        tools.switch([old], [new])
+        check(takes_writes(after), "the switch was made at last")
         before.close()
         after.close()
 
@@ -382,7 +407,7 @@ def restore(tools: Tools, node: Node, *words: str, file: str = "saved.db") -> No
 def is_refused(tools: Tools, command: Running, old: Node, new: Node, why: str, *login: str) -> None:
     """The running command stops, and so do a new one and a switch."""
     said = [(command.ended(), " ".join(command.complaints))]
-    for switch in ([], ["--switch", "--skip-hash-check"]):
+    for switch in ([], ["--switch", "--skip-hash-check", killing([old])]):
         done = tools.run([new], *tools.words([old], new.directory), *switch, *login)
         said.append((done.returncode, done.stderr))
     for status, text in said:
@@ -476,7 +501,7 @@ def test_two_clusters(tools: Tools) -> None:
     """Endpoints with different cluster IDs, and then of two copies with the same ID."""
     with Node(tools.old) as old, Node(tools.old) as other, Node(tools.server) as new:
         def is_noticed() -> None:
-            done = tools.run([new], *tools.words([old, other], new.directory), "--switch")
+            done = tools.run([new], *tools.words([old, other], new.directory), "--switch", killing([old]))
             check(done.returncode == 1 and "two different clusters" in done.stderr, done.stderr)
         is_noticed()
         do(tools, old, "snapshot save %s/saved.db" % other.directory, "put a 1")
@@ -573,7 +598,6 @@ def test_under_load(tools: Tools) -> None:
             watcher.leave()
             watcher.follow(new[1])
             for node in old:
-                node.stop()
                 writers.forget(node)
             writers.wait_progress("the new cluster alone")
         finally:

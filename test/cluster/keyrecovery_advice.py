@@ -105,7 +105,7 @@ def test_variables_within_a_sentence(store, program, authority, family):
     store.client.call("Maintenance/Alarm", store.client.message("AlarmRequest", action=1, memberID=0x666f6c6c6f770001, alarm=2))
     with Node(program) as new:
         Store(store.ctl, new).fill(JOBS)
-        disarm = advice(paste(store.ctl, "{0}_ENDPOINTS=http://{1} {0}_CACERT={2} rusdctl follow --switch --from http://{3} --snapshot-dir {4}".format(
+        disarm = advice(paste(store.ctl, "{0}_ENDPOINTS=http://{1} {0}_CACERT={2} rusdctl follow --switch --stop-command true --from http://{3} --snapshot-dir {4}".format(
             family, new.endpoint, authority.cert, store.node.endpoint, new.directory)))
         assert authority.cert in disarm and paste(store.ctl, "export %s_ENDPOINTS=%s; %s" % (family, new.endpoint, disarm)).returncode == 0
     assert not store.run("alarm", "list").stdout

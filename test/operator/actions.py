@@ -12,18 +12,20 @@ import itertools
 import os
 import random
 import re
+import shlex
 import shutil
 import signal
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import archives
 import invariants
 from bucket import REMOTE, files_in
 from copies import INTACT, ROTTEN, writes_in
-from machine import STARTED, Machine, Volume, Witness, encoded
+from machine import STARTED, Keyspace, Machine, Volume, Witness, encoded
 from node import PATIENCE
 from printed import PLACEHOLDER, Printed
 from world import ARCHIVE_TIMEOUT_S, EXIT_USAGE, TARGET_FLAGS, Follower, Mark, World
@@ -630,21 +632,38 @@ class Operator:
         if self.world.follower and self.world.follower.process.poll() is None:
             invariants.check_standby(self.world)
 
+    def _switch_over(self, old: list[Keyspace | None]) -> subprocess.CompletedProcess[str]:
+        """While the stop command waits, this adds each old member's keys to `old`, and kills it."""
+        world, gate = self.world, Path(self.world.new_path("stopping"))
+        stop = "--stop-command=touch {0}; while [ -e {0} ]; do sleep 0.1; done".format(shlex.quote(str(gate)))
+        with ThreadPoolExecutor(1) as pool:
+            switch = pool.submit(world.ctl, [world.standby], *self._follow_words(), "--switch", stop, about=world.standby)
+            while not gate.exists() and not switch.done():
+                wait([switch], 0.05)
+            if gate.exists():
+                try:
+                    old += [machine.store(serializable=True) for machine in world.running()]
+                    for machine in world.running():
+                        self.crash(machine)
+                finally:
+                    gate.unlink()
+            return switch.result()
+
     def switch(self, option: str = "") -> None:
         world = self.world
         if not world.follower or not option and not world.serving():
             return
-        words = ("follow", "--lost") if option else self._follow_words()
         world.has_switched |= not option
         was_serving = world.standby.store() is not None
         is_archived = world.setup.get("standby") == "archived"
         # A recovery target needs an earlier backup.
         has_backup = is_archived and not was_serving and world.watch(lambda: world.standby.archived_revision() or not world.standby.is_running, PATIENCE)
-        done = world.ctl([world.standby], *words, "--switch", about=world.standby)
+        old: list[Keyspace | None] = []
+        done = world.ctl([world.standby], "follow", "--lost", "--switch", about=world.standby) if option else self._switch_over(old)
         if done.returncode != 0 or was_serving:
             return
         if not option:
-            invariants.check_switched(world)
+            invariants.check_switched(world, old)
         if has_backup and not world.seen_on_standby:
             world.promoted_at = int(re.search(r"serving from revision (\d+)", done.stdout)[1])
         if is_archived:

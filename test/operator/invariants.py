@@ -14,7 +14,7 @@ import time
 from dataclasses import dataclass
 
 from copies import value_of, writes_in
-from machine import RECOVERED, Item, Machine
+from machine import RECOVERED, Item, Keyspace, Machine
 from node import CRASH
 from world import TARGET_FLAGS, Sign, World, Write
 
@@ -306,9 +306,9 @@ def check_standby(world: World) -> None:
         raise Violation("standby-differs", "the standby is 0 behind at revision %d, but lacks the writes %s" % (revision, absent))
 
 
-def check_switched(world: World) -> None:
-    """After a switchover, the new cluster has the same writes as a member of the old one."""
-    new, *old = (machine.store(serializable=machine is not world.standby) for machine in [world.standby, *world.running()])
+def check_switched(world: World, old: list[Keyspace | None]) -> None:
+    """After a switchover, the new cluster has the same writes as a member of the old one had before its stop."""
+    new = world.standby.store()
     if new is not None and old and None not in old and new not in old:
         raise Violation("standby-differs", "after the switchover, the new cluster has the writes %s, unlike any old member" % sorted(new))
 

@@ -214,7 +214,8 @@ def check_standby(program, ctl, top, node):
             client.put(b"after the upgrade", b"value")
         want = state_of(source)
         assert keys_in(want, expected(top)["last"]) == keys_in(expected(top))
-        told(ctl, "--endpoints", node.endpoint, ROOT, "follow", "--from", source.endpoint, "--snapshot-dir", str(top), "--switch")
+        told(ctl, "--endpoints", node.endpoint, ROOT, "follow", "--from", source.endpoint, "--snapshot-dir", str(top), "--switch",
+             "--stop-command=kill -KILL %d" % source.pid)
     with as_user(node) as client:
         assert all_keys(client) == keys_in(want)
         client.put(b"after the switch", b"value")

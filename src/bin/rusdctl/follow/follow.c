@@ -8,7 +8,6 @@
 
 #include <sys/random.h>
 #include <sys/timerfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "../advise.h"
@@ -31,6 +30,8 @@
 #define REPORT_INTERVAL_NS (30 * NS_PER_S)
 /* Each connection is verified, so a standby tries all endpoints at most this often. */
 #define RECONNECT_INTERVAL_NS (500 * NS_PER_MS)
+/* The --stop-command with which the operator stops the old members. */
+#define STOP_BY_HAND "true"
 
 static struct
 {
@@ -54,7 +55,7 @@ Flag follow_flags[] = {
 	{"snapshot-dir", FLAG_TEXT, &options.directory,
 	 "temporary directory for the old cluster's snapshot", "."},
 	{"stop-command", FLAG_TEXT, &options.stop_command,
-	 "with --switch: shell command that stops all old members before the new ones serve"},
+	 "required with --switch: shell command that stops all old members; true waits for you"},
 	{"switch", FLAG_BOOL, &options.is_switch, "cut over to the new cluster"},
 	{0}};
 
@@ -118,9 +119,10 @@ record_probe_error(ProbeResult *result, int error, const char *why)
 /*
  * Returns NULL if no server listens at the endpoint, or else an error message.  Only a refused
  * connection is proof: a server at an unresponsive address may still serve other clients.
+ * *is_up says whether a server is known to be there.
  */
 static const char *
-check_endpoint_down(const char *endpoint)
+check_endpoint_down(const char *endpoint, bool *is_up)
 {
 	ProbeResult result = {0};
 	bool is_accepted = false;
@@ -138,6 +140,7 @@ check_endpoint_down(const char *endpoint)
 			record_probe_error(&result, c.connect_errno, c.error);
 	}
 	connection_free(&c);
+	*is_up = is_accepted;
 	if (is_accepted)
 		return ctl_printf("%s still answers", endpoint);
 	if (result.inconclusive_error == NULL && result.is_refused)
@@ -251,30 +254,26 @@ replicate_step(void)
 	set_timer(NS_PER_S);
 }
 
-static int64_t
+static void
 poll_leases(void)
 {
 	int64_t began = client_now();
-	int64_t shortest_ttl = follow_leases();
 
+	follow_leases();
 	state.leases_polled_at = client_now();
 	state.lease_poll_ns = state.leases_polled_at - began;
-	return shortest_ttl;
 }
 
-/* Copies users, leases and compactions.  Returns the same as follow_leases(). */
-static int64_t
+/* Copies users, leases and compactions. */
+static void
 sync_metadata(void)
 {
-	int64_t shortest_ttl = 0;
-
 	target_flush();
 	follow_users(scratch_path());
 	if (source.client != NULL)
-		shortest_ttl = poll_leases();
+		poll_leases();
 	sync_compaction();
 	state.polled_at = client_now();
-	return shortest_ttl;
 }
 
 /*
@@ -296,6 +295,22 @@ replicate_until(int64_t revision)
 
 /* ==== connecting ==== */
 
+/*
+ * Call once the new cluster follows.  Otherwise a script that ignores the refusal would send its
+ * clients to an empty store.
+ */
+static void
+require_stop_command(void)
+{
+	if (options.is_switch && (options.stop_command == NULL || *options.stop_command == '\0'))
+		ctl_fail(
+			EXIT_BAD_ARGS,
+			"--switch needs --stop-command, a shell command that stops all old members: they "
+			"would serve stale reads.  To stop them by hand while writes are blocked, run `%s`",
+			advised_text((Advised){"follow", .flags = follow_flags, .omitted = "stop-command",
+								   .added = "--stop-command=" STOP_BY_HAND}));
+}
+
 /* Makes the first copy, or verifies the existing one.  Returns the same as history_verify(). */
 static int64_t
 copy_or_verify(void)
@@ -305,6 +320,7 @@ copy_or_verify(void)
 
 	if (target.is_promoted)
 		return 0;
+	require_stop_command();
 	if (!is_complete && target.revision <= 1)
 	{
 		if (!source_save(path))
@@ -444,13 +460,13 @@ run_periodic_tasks(void)
 	bool at_terminal = isatty(STDERR_FILENO);
 
 	if (now - state.polled_at >= POLL_INTERVAL_NS)
-		(void) sync_metadata();
+		sync_metadata();
 	/* Only the old cluster, which may be lost, knows the TTL of a new lease. */
 	else if (target.has_new_lease &&
 			 now - state.leases_polled_at >= Max(NS_PER_S, LEASE_POLL_FACTOR * state.lease_poll_ns))
 	{
 		target_flush();
-		(void) poll_leases();
+		poll_leases();
 	}
 	if (now - state.reported_at >= (at_terminal ? NS_PER_S : REPORT_INTERVAL_NS))
 	{
@@ -547,17 +563,16 @@ compare_hashes(void)
 
 static struct
 {
-	const char *from;     /* old cluster's endpoints, for suggested commands */
-	uint64_t alarm;       /* fake member ID of our alarm */
-	bool alarm_requested; /* our alarm may have been raised */
-	bool has_other_alarm; /* another run's alarm is active */
-	bool is_stopping;     /* --stop-command was started */
-	bool source_is_down;  /* the old members were stopped */
-	bool may_be_promoted; /* promotion was requested */
-	bool is_done;         /* promotion was confirmed */
-	int64_t began;        /* when our alarm was first requested */
-	int64_t revision;     /* the old cluster's final revision */
-	int64_t shortest_ttl; /* the shortest TTL of its leases */
+	const char *from;      /* old cluster's endpoints, for suggested commands */
+	uint64_t alarm;        /* fake member ID of our alarm */
+	bool alarm_requested;  /* our alarm may have been raised */
+	bool has_other_alarm;  /* another run's alarm is active */
+	bool is_stopping;      /* --stop-command was started */
+	bool may_be_promoted;  /* promotion was requested */
+	bool is_done;          /* promotion was confirmed */
+	int64_t began;         /* when our alarm was first requested */
+	int64_t revision;      /* the old cluster's final revision */
+	SourceMembers members; /* the endpoints that must be down before the promotion */
 } cutover;
 
 /* ---- the alarm ---- */
@@ -628,12 +643,10 @@ switch_abort(void)
 		return;
 	if (cutover.may_be_promoted)
 		ctl_complain(
-			"The old cluster %s, and it is not known whether the new cluster serves clients.  Read "
-			"a key from the new cluster.  If the error is \"this cluster follows another one\", %s",
-			cutover.source_is_down ? "is stopped" : "rejects writes",
-			cutover.source_is_down ? ctl_printf("the new cluster has all data, so run `%s`",
-												advised_text((Advised){"follow --switch --lost"}))
-								   : "run this command again; otherwise stop the old cluster");
+			"The old cluster is stopped, and it is not known whether the new cluster serves "
+			"clients.  Read a key from the new cluster.  If the error is \"this cluster follows "
+			"another one\", the new cluster has all data, so run `%s`",
+			advised_text((Advised){"follow --switch --lost"}));
 	else if (cutover.is_stopping)
 		ctl_complain("The switch was not made, and the old cluster rejects writes because its "
 					 "members may be stopped at any moment.  The new one has all data.  To "
@@ -675,23 +688,38 @@ check_alarms(void)
 
 /* ---- the switch ---- */
 
-/*
- * Prints the deadline for stopping the old members.  While they run, their clients renew leases
- * only there, and the first lease in the new cluster expires after `seconds`.
- */
+/* A person gets unlimited time to stop a member, unless --command-timeout was given. */
 static void
-print_stop_deadline(int64_t seconds)
+await_members_down(bool is_by_hand)
 {
-	time_t limit = time(NULL) + seconds;
-	char text[sizeof("23:59:59")];
-	struct tm local;
+	const void *mark = ctl_mark();
+	size_t announced = SIZE_MAX;
 
-	if (seconds == 0 || localtime_r(&limit, &local) == NULL ||
-		strftime(text, sizeof(text), "%H:%M:%S", &local) == 0)
-		return;
-	printf("They must be stopped by %s, in %" PRId64
-		   " s: the first leases expire then, unless clients renew them in the new cluster.\n",
-		   text, seconds);
+	target.deadline = client_now() + ctl.command_timeout;
+	for (;;)
+	{
+		const char *why = NULL;
+		bool is_up = false;
+		size_t i = 0;
+
+		while (i < cutover.members.count &&
+			   (why = check_endpoint_down(cutover.members.endpoints[i], &is_up)) == NULL)
+			i++;
+		if (why == NULL)
+			return;
+		if (is_by_hand && is_up && i != announced)
+		{
+			ctl_complain("Writes are blocked: stop all old members now (%s)", why);
+			announced = i;
+		}
+		if (is_by_hand && is_up && !is_given("command-timeout"))
+			target.deadline = client_now() + ctl.command_timeout;
+		if (client_now() >= target.deadline)
+			ctl_fail(EXIT_ERROR, "after --stop-command, %s", why);
+		ctl_release(mark);
+		ctl_pause();
+		follow_check_interrupts();
+	}
 }
 
 /*
@@ -705,8 +733,6 @@ stop_members(const char *command)
 	char *argv[] = {(char[]){"sh"}, (char[]){"-c"}, ctl_printf("%s", command), NULL};
 	struct pollfd wait_fds[] = {{.events = POLLIN}, {.fd = interrupt_fd(), .events = POLLIN}};
 	const char *why = NULL;
-	const char *still_running = NULL;
-	const void *mark;
 	Program program;
 
 	cutover.is_stopping = true;
@@ -720,22 +746,7 @@ stop_members(const char *command)
 	}
 	if (why != NULL)
 		ctl_complain("--stop-command failed: %s", why);
-	mark = ctl_mark();
-	target.deadline = client_now() + ctl.command_timeout;
-	for (;;)
-	{
-		for (size_t i = 0; i < ctl.endpoint_count && still_running == NULL; i++)
-			still_running = check_endpoint_down(ctl.endpoints[i]);
-		if (still_running == NULL)
-			break;
-		if (client_now() >= target.deadline)
-			ctl_fail(EXIT_ERROR, "after --stop-command, %s", still_running);
-		still_running = NULL;
-		ctl_release(mark);
-		ctl_pause();
-		follow_check_interrupts();
-	}
-	cutover.source_is_down = true;
+	await_members_down(strcmp(command, STOP_BY_HAND) == 0);
 }
 
 /* Call before a switch.  `from` is the value of --from, for suggested commands. */
@@ -766,7 +777,7 @@ switch_prepare(bool check_hashes)
 
 	if (!source_read() || !replicate_until(source.revision))
 		return false;
-	(void) sync_metadata();
+	sync_metadata();
 	if (!source_read() || !replicate_until(source.revision))
 		return false;
 	/*
@@ -781,7 +792,7 @@ switch_prepare(bool check_hashes)
 	if (alarm == NULL || !replicate_until(alarm->header->revision))
 		return false;
 	cutover.revision = alarm->header->revision;
-	cutover.shortest_ttl = sync_metadata();
+	sync_metadata();
 	if (check_hashes && !target.is_promoted && source.client != NULL)
 		compare_hashes();
 	/* The alarm does not block changes to users, so check them again. */
@@ -797,15 +808,15 @@ switch_prepare(bool check_hashes)
 	return true;
 }
 
-/*
- * Cuts over to the new cluster.  `stop_command` stops the old members, or is NULL if the user will.
- */
+/* Cuts over to the new cluster. */
 static void
 switch_over(bool check_hashes, const char *stop_command)
 {
 	size_t failures = 0;
 
-	for (reconnect(); !target.is_promoted && !switch_prepare(check_hashes); reconnect())
+	reconnect();
+	cutover.members = source_members();
+	for (; !target.is_promoted && !switch_prepare(check_hashes); reconnect())
 		if (++failures > ctl.endpoint_count)
 			ctl_fail(EXIT_ERROR, "request to the old cluster failed: %s", source.why);
 	if (target.is_promoted)
@@ -816,8 +827,7 @@ switch_over(bool check_hashes, const char *stop_command)
 							 "members of the old cluster are stopped");
 	}
 	follow_check_interrupts();
-	if (stop_command != NULL)
-		stop_members(stop_command);
+	stop_members(stop_command);
 	cutover.may_be_promoted = true;
 	target.deadline = client_now() + ctl.command_timeout;
 	target_promote();
@@ -825,10 +835,6 @@ switch_over(bool check_hashes, const char *stop_command)
 	printf("The new cluster is serving from revision %" PRId64 ".  Writes were paused for %" PRId64
 		   " ms.\n",
 		   cutover.revision, (client_now() - cutover.began) / NS_PER_MS);
-	if (cutover.source_is_down)
-		return;
-	puts("Stop the members of the old cluster now: they no longer accept writes.");
-	print_stop_deadline(cutover.shortest_ttl);
 }
 
 /* ==== the command ==== */

@@ -44,6 +44,15 @@ does_not_return extern void source_refuse(const char *finding);
 does_not_return extern void source_refuse_compacted(void);
 /* Exits if the endpoints that respond belong to different clusters. */
 extern void source_check_endpoints(void);
+
+typedef struct SourceMembers
+{
+	const char **endpoints;
+	size_t count;
+} SourceMembers;
+
+/* Returns the endpoints of --from, and a client URL of each member that responds at one. */
+extern SourceMembers source_members(void);
 /* Sets *may_retry unless the failure is permanent. */
 extern bool source_connect(const char *endpoint, bool *may_retry);
 /*
@@ -138,8 +147,8 @@ extern void follow_snapshot(const char *path, bool only_users);
 extern void follow_users(const char *path);
 /* Copies them only if the old cluster has authentication and the new one is still open. */
 extern void follow_protection(const char *path);
-/* Copies the old cluster's leases.  Returns their shortest granted TTL in seconds, or 0 if none. */
-extern int64_t follow_leases(void);
+/* Copies the old cluster's leases. */
+extern void follow_leases(void);
 
 /* ---- history.c ---- */
 

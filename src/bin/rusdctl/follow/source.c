@@ -117,6 +117,46 @@ source_check_endpoints(void)
 	}
 }
 
+/* An advertised URL such as localhost may lead to another server, even to the new cluster. */
+static bool
+member_responds(const char *url, uint64_t cluster_id, uint64_t member_id)
+{
+	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const Etcdserverpb__StatusResponse *reply = NULL;
+	CtlError why;
+	Client *client = source_open(url, &why);
+
+	if (client != NULL)
+		reply = ctl_try(client, &status_method, &request.base, &why);
+	client_close(client);
+	return reply != NULL && reply->header != NULL && reply->header->cluster_id == cluster_id &&
+		   reply->header->member_id == member_id;
+}
+
+SourceMembers
+source_members(void)
+{
+	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	const Etcdserverpb__MemberListResponse *list = ctl_call(&member_list_method, &request.base);
+	SourceMembers found = {ctl_alloc((ctl.endpoint_count + list->n_members) * sizeof(char *))};
+
+	for (size_t i = 0; i < ctl.endpoint_count; i++)
+		found.endpoints[found.count++] = ctl.endpoints[i];
+	/* A gRPC proxy lists only itself, without a header. */
+	for (size_t i = 0; i < list->n_members && list->header != NULL; i++)
+	{
+		const Etcdserverpb__Member *member = list->members[i];
+
+		for (size_t u = 0; u < member->n_clienturls; u++)
+			if (member_responds(member->clienturls[u], list->header->cluster_id, member->id))
+			{
+				found.endpoints[found.count++] = member->clienturls[u];
+				break;
+			}
+	}
+	return found;
+}
+
 bool
 source_connect(const char *endpoint, bool *may_retry)
 {

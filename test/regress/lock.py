@@ -7,15 +7,17 @@ test/regress/lock.py
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import os
 import signal
 import tempfile
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
 from cluster import TIMERS_MS, Cluster
-from node import PATIENCE, Client, check, wait_until
+from node import PATIENCE, Client, Node, alive, check, children_of, send, standing_still, wait_until
 from running import Running, endpoints_of
 
 pytestmark = [pytest.mark.quick, pytest.mark.pooled, pytest.mark.cluster(seed=None)]
@@ -147,17 +149,53 @@ def test_lease_is_lost(place: Place) -> None:
             check((command.ended(), command.complaints) == (1, ["Error: session expired"]), "%s" % command.complaints)
 
 
-def test_program_outlives_lease(place: Place) -> None:
-    """It goes on and its status counts, but the loss is told."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
-        gate = os.path.join(directory, "gate")
-        os.mkfifo(gate)
-        with place.lock("p", SHORT, "--", "sh", "-c", 'read status <"$0"; exit $status', gate) as holder:
-            with open(gate, "w", encoding="ascii") as out:              # the program has begun
-                place.revoke(place.keys("p")[0])
-                wait_until(lambda: holder.complaints, "the loss is told")
-                out.write("7\n")
-            check((holder.ended(), len(holder.complaints), holder.complaints[-1]) == (7, 2, "Error: exit status 7"), "%s" % holder.complaints)
+# Prints the IDs of the program, of a child, and of an orphan in another session.  Each waits for a signal.
+FAMILY = 'echo $$; sleep 600 & echo $!; (setsid sleep 600 & echo $!); trap "exit $0" TERM; echo ready; wait'
+
+
+@contextlib.contextmanager
+def family_under_lock(ctl: str, endpoint: str, *words: str, status: int = 0) -> Iterator[tuple[Running, list[int]]]:
+    with Running(ctl, [endpoint], "lock", "p", *words, "--", "sh", "-c", FAMILY, str(status)) as holder:
+        holder.printed("ready")
+        family = [int(line) for line in holder.lines[:-1]]
+        try:
+            assert len(family) == 3 and all(map(alive, family))
+            yield holder, family
+        finally:
+            send(filter(alive, family), signal.SIGKILL)
+
+
+def all_end(family: list[int]) -> None:
+    wait_until(lambda: not any(map(alive, family)), "the program and its descendants end")
+
+
+@pytest.mark.parametrize("status, result", [(0, (1, "Error: session expired")), (7, (7, "Error: exit status 7"))])
+def test_program_ends_with_its_lease(node: Node, ctl: str, status: int, result: tuple[int, str]) -> None:
+    with family_under_lock(ctl, node.endpoint, SHORT, status=status) as (holder, family), contextlib.closing(Client(node.endpoint)) as client:
+        client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=client.range(b"p/", b"p0").kvs[0].lease))
+        all_end(family)
+        assert (holder.ended(), holder.complaints) == (result[0], ["the lock is lost: sent SIGTERM to the program", result[1]])
+
+
+def test_program_ends_without_a_cluster(node: Node, ctl: str) -> None:
+    """The attempt to reconnect lasts much longer than the lease."""
+    with family_under_lock(ctl, node.endpoint, SHORT, "--dial-timeout=1h") as (holder, family), standing_still(node.pid, *children_of(node.pid)):
+        all_end(family)
+        assert holder.ended() == 1
+
+
+def test_program_ends_with_rusdctl(node: Node, ctl: str) -> None:
+    with family_under_lock(ctl, node.endpoint, "--ttl=600") as (holder, family):
+        holder.process.kill()
+        all_end(family)
+
+
+def test_program_ends_with_its_supervisor(node: Node, ctl: str) -> None:
+    """Its children may still run, so the lock is not released early."""
+    with family_under_lock(ctl, node.endpoint, "--ttl=600") as (holder, family), contextlib.closing(Client(node.endpoint)) as client:
+        send([pid for pid in children_of(holder.process.pid) if family[0] in children_of(pid)], signal.SIGKILL)
+        all_end(family[:1])
+        assert holder.process.wait(PATIENCE) == 1 and client.range(b"p/", b"p0").count == 1
 
 
 def test_members_are_killed(place: Place) -> None:

@@ -402,8 +402,12 @@ typedef struct Program
 	int fd; /* becomes readable, or is closed, when the program may have ended */
 } Program;
 
-/* Starts a program from PATH with our environment and outputs, but an empty standard input. */
-extern bool program_start(Program *program, char *const *argv, const char **error);
+/*
+ * Starts a program from PATH with our environment and outputs, but an empty standard input.  It
+ * gets `death_signal`, unless that is 0, if this process dies.
+ */
+extern bool program_start(Program *program, char *const *argv, int death_signal,
+						  const char **error);
 /* Call it again after program->fd has become readable, because another one may have ended. */
 extern bool program_has_ended(const Program *program);
 /*

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -126,8 +127,8 @@ renew_all(Renewals *r)
  * the server refuses it.  `until` is the time of client_now() at which the lease ends.
  */
 static const char *
-keep_alive(int64_t lease, int64_t until, bool (*tell)(const Etcdserverpb__LeaseKeepAliveResponse *),
-		   bool *refused)
+keep_alive(int64_t lease, int64_t until,
+		   bool (*tell)(const Etcdserverpb__LeaseKeepAliveResponse *, int64_t until), bool *refused)
 {
 	Renewals r = {.lease = lease, .until = until};
 	ProtobufCMessage *answer;
@@ -142,7 +143,7 @@ keep_alive(int64_t lease, int64_t until, bool (*tell)(const Etcdserverpb__LeaseK
 		*refused = r.is_refused;
 		if (answer == NULL)
 			return ctl_printf("%s", r.why);
-		goes_on = tell((Etcdserverpb__LeaseKeepAliveResponse *) answer);
+		goes_on = tell((Etcdserverpb__LeaseKeepAliveResponse *) answer, r.until);
 		protobuf_c_message_free_unpacked(answer, NULL);
 		ctl_release(mark);
 		/* Wait until the next renewal is due, or until the connection is lost. */
@@ -157,9 +158,33 @@ keep_alive(int64_t lease, int64_t until, bool (*tell)(const Etcdserverpb__LeaseK
 
 /* ---- renewals by another process ---- */
 
-static bool
-is_alive(const Etcdserverpb__LeaseKeepAliveResponse *reply)
+static void
+keeper_expire(int signal_number)
 {
+	(void) signal_number;
+	_exit(0);
+}
+
+/* Ends this process when the lease may expire, even in the middle of a connection or a login. */
+static void
+keeper_expire_at(int64_t until)
+{
+	int64_t left_us = Max((until - client_now()) / 1000, 1);
+	struct itimerval timer = {.it_value = {left_us / 1000000, left_us % 1000000}};
+	sigset_t alarm_only;
+
+	sigemptyset(&alarm_only);
+	sigaddset(&alarm_only, SIGALRM);
+	(void) signal(SIGALRM, keeper_expire);
+	sigprocmask(SIG_UNBLOCK, &alarm_only, NULL);
+	if (setitimer(ITIMER_REAL, &timer, NULL) != 0)
+		_exit(EXIT_ERROR);
+}
+
+static bool
+is_alive(const Etcdserverpb__LeaseKeepAliveResponse *reply, int64_t until)
+{
+	keeper_expire_at(until);
 	return reply->ttl > 0;
 }
 
@@ -181,6 +206,7 @@ keeper_start(Program *keeper, int64_t lease, int64_t until)
 		if (dup2(ends[1], STDERR_FILENO + 1) < 0)
 			_exit(EXIT_ERROR);
 		closefrom(STDERR_FILENO + 2);
+		keeper_expire_at(until);
 		(void) keep_alive(lease, until, is_alive, &(bool){false});
 		_exit(0);
 	}
@@ -445,8 +471,9 @@ print_gone(int64_t id)
 }
 
 static bool
-tell_result(const Etcdserverpb__LeaseKeepAliveResponse *reply)
+tell_result(const Etcdserverpb__LeaseKeepAliveResponse *reply, int64_t until)
 {
+	(void) until;
 	if (reply->ttl > 0)
 	{
 		print_lease(reply->header,

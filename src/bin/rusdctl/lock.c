@@ -7,6 +7,7 @@
 #include "rusd_fe.h"
 
 #include "ctl.h"
+#include "supervise.h"
 #include "watcher.h"
 
 #define DEFAULT_CLAIM_TTL 60
@@ -301,34 +302,19 @@ Flag lock_flags[] = {
 static int
 run_locked(Claim *claim, char **argv)
 {
-	Program program;
 	const char *error = NULL;
-	int status = EXIT_ERROR;
-	bool released;
+	bool has_ended, released;
+	int status;
 
 	if (setenv("ETCD_LOCK_KEY", claim->key, 1) != 0 ||
 		setenv("ETCD_LOCK_REV", ctl_printf("%" PRId64, claim->revision), 1) != 0)
 		ctl_fail(EXIT_ERROR, "out of memory");
-	if (program_start(&program, argv, &error))
-	{
-		struct pollfd fds[] = {{.fd = program.fd, .events = POLLIN},
-							   {.fd = claim->keeper.fd, .events = POLLIN}};
-
-		/*
-		 * rusdctl must hold the lock until the program ends, so an interrupt does not end rusdctl.
-		 * The terminal also sends the interrupt to the program, which usually ends it.
-		 */
-		while (!program_has_ended(&program))
-		{
-			if (poll(fds, lengthof(fds), -1) < 0 || fds[1].revents == 0)
-				continue;
-			ctl_complain("the lock's lease was lost: another client may acquire the lock while the "
-						 "program runs");
-			fds[1].fd = -1;
-		}
-		status = program_end(&program, &error);
-	}
-	released = claim_release(claim);
+	/*
+	 * rusdctl must hold the lock until the program ends, so an interrupt does not end rusdctl.  The
+	 * terminal also sends the interrupt to the program, which usually ends it.
+	 */
+	status = supervise(argv, claim->keeper.fd, &error, &has_ended);
+	released = has_ended && claim_release(claim);
 	if (error != NULL)
 		ctl_fail(status, "%s", error);
 	return released ? 0 : EXIT_ERROR;

@@ -54,7 +54,8 @@ const Command commands[] = {
 	 "under\n"
 	 "the lock with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and returns its exit status.  Put "
 	 "PROGRAM's\n"
-	 "options after --."},
+	 "options after --.  PROGRAM and its children get SIGTERM if the lease is lost or rusdctl "
+	 "dies."},
 	{"elect", "NAME [PROPOSAL]", "Campaign in or observe a leader election", run_elect, elect_flags,
 	 "Waits until elected, prints its key and PROPOSAL, and remains leader until interrupted."},
 
@@ -126,9 +127,9 @@ const Command commands[] = {
 	 "--endpoints names the new cluster, which must be empty and serves no clients before the "
 	 "switch.\n"
 	 "It receives a copy of the old cluster (etcd 3.5 or newer, or rusd), then every change.  The\n"
-	 "command can be interrupted and resumed.  With --switch, it blocks writes to the old cluster "
-	 "and\n"
-	 "exits once the new one is serving."},
+	 "command can be interrupted and resumed.  With --switch, it blocks writes to the old "
+	 "cluster,\n"
+	 "runs --stop-command, and exits once the new one is serving."},
 	{"make-mirror", "DESTINATION", "Mirror keys to another cluster", run_mirror, mirror_flags,
 	 "Copies all keys to the endpoint DESTINATION, then replicates changes until interrupted.  "
 	 "Keys\n"

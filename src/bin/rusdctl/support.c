@@ -10,8 +10,8 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdarg.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/port/forbidden.h"
+#include "base/port/fork.h"
 #include "base/utils/textfile.h"
 #include "base/utils/utf8.h"
 #include "ctl.h"
@@ -420,32 +421,64 @@ lowered(const char *words)
 	return text;
 }
 
-bool
-program_start(Program *program, char *const *argv, const char **error)
+/* Runs in the child.  Returns only on failure, with errno set. */
+static void
+program_exec(char *const *argv, int death_signal, pid_t parent)
 {
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attributes;
+	int input = open("/dev/null", O_RDONLY);
 	sigset_t none;
-	sigset_t pipe;
+
+	if (input < 0 || dup2(input, STDIN_FILENO) < 0)
+		return;
+	if (input != STDIN_FILENO)
+		close(input);
+	/* rusdctl ignores SIGPIPE.  Without this line, the program that it starts would do so too. */
+	(void) signal(SIGPIPE, SIG_DFL);
+	if (death_signal != 0)
+	{
+		(void) signal(death_signal, SIG_DFL);
+		if (prctl(PR_SET_PDEATHSIG, death_signal, 0, 0, 0) != 0 || getppid() != parent)
+			return;
+	}
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	execvp(argv[0], argv);
+}
+
+/* Returns 0 or an errno.  posix_spawn() cannot set a parent-death signal. */
+static int
+program_spawn(Program *program, char *const *argv, int death_signal)
+{
+	pid_t parent = getpid();
+	int ends[2], rc = 0;
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return errno;
+	program->pid = fork_process(OUTLIVES_PARENT);
+	if (program->pid == 0)
+	{
+		program_exec(argv, death_signal, parent);
+		rc = errno;
+		(void) !write(ends[1], &rc, sizeof(rc));
+		_exit(EXIT_ERROR);
+	}
+	if (program->pid < 0)
+		rc = errno;
+	close(ends[1]);
+	if (program->pid > 0 && read(ends[0], &rc, sizeof(rc)) > 0)
+		(void) waitpid(program->pid, NULL, 0);
+	close(ends[0]);
+	return rc;
+}
+
+bool
+program_start(Program *program, char *const *argv, int death_signal, const char **error)
+{
 	sigset_t child;
 	int rc;
 
-	sigemptyset(&none);
-	sigemptyset(&pipe);
-	sigemptyset(&child);
-	/* rusdctl ignores SIGPIPE.  Without this line, the program that it starts would do so too. */
-	sigaddset(&pipe, SIGPIPE);
-	rc = posix_spawnattr_init(&attributes);
-	if (rc == 0)
-		rc = posix_spawn_file_actions_init(&files);
-	if (rc != 0)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	posix_spawnattr_setsigmask(&attributes, &none);
-	posix_spawnattr_setsigdefault(&attributes, &pipe);
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	rc = posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	fflush(stdout);
 	forbidden_calls_hide();
+	sigemptyset(&child);
 	sigaddset(&child, SIGCHLD);
 	/* The parent may have made us ignore SIGCHLD.  Then children would leave no exit status. */
 	(void) signal(SIGCHLD, SIG_DFL);
@@ -453,10 +486,7 @@ program_start(Program *program, char *const *argv, const char **error)
 	program->fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (program->fd < 0)
 		ctl_fail(EXIT_ERROR, "could not wait for %s: %s", argv[0], strerror(errno));
-	if (rc == 0)
-		rc = posix_spawnp(&program->pid, argv[0], &files, &attributes, argv, environ);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attributes);
+	rc = program_spawn(program, argv, death_signal);
 	if (rc != 0)
 	{
 		close(program->fd);

@@ -529,7 +529,7 @@ run_program(char **argv, const Etcdserverpb__WatchResponse *r, const Mvccpb__Eve
 		if (putenv(ctl_printf("%s=%s", names[i], values[i])) != 0)
 			ctl_fail(EXIT_ERROR, "out of memory");
 	}
-	if (program_start(&program, argv, &error) && program_end(&program, &error) == 0)
+	if (program_start(&program, argv, 0, &error) && program_end(&program, &error) == 0)
 	{
 		for (size_t i = 0; i < lengthof(names); i++)
 			unsetenv(names[i]);

@@ -217,7 +217,7 @@ struct Applier
 };
 
 /*
- * In install.c.  Writes a new level of the store to the file RUSD_VERSION.  To be called before a
+ * In version.c.  Writes a new level of the store to the file RUSD_VERSION.  To be called before a
  * root that needs this level is published, and with `is_stored` before it becomes a checkpoint.  If
  * the disk is full, returns RUSD_OK, and the call for the next entry tries again.
  */

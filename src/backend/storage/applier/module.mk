@@ -10,3 +10,4 @@ SERVER_OBJS += src/backend/storage/applier/memory.o
 SERVER_OBJS += src/backend/storage/applier/warming.o
 SERVER_OBJS += src/backend/storage/applier/times.o
 SERVER_OBJS += src/backend/storage/applier/deletes.o
+SERVER_OBJS += src/backend/storage/applier/version.o

@@ -5,6 +5,7 @@ test/packages/transition.py
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import tempfile
 from pathlib import Path
@@ -63,4 +64,15 @@ def test_installs(files: dict[str, str], with_rusd: str, with_rusd_etcd: str) ->
             commands = [line.split()[0] for line in (root / POSTRM).read_text().splitlines()]
             check(commands == ["if", ":", ":", "fi"], "etcd-server's purge runs %s" % commands)
         step(root, "abandon")
-        check(state(root) == with_rusd_etcd.replace("takes over", "blocked"), "after the removal, the unit is " + state(root))
+        check(state(root) == re.sub("takes over|replaces etcd", "blocked", with_rusd_etcd), "after the removal, the unit is " + state(root))
+
+
+def test_purge_keeps_data(tmp_path: Path) -> None:
+    """The removal scripts run with their paths moved into a temporary directory."""
+    kept = [tmp_path / "var/lib/rusd/member/control", tmp_path / "var/lib/rusd-witness/vote"]
+    for path in [*kept, tmp_path / HOLD]:
+        path.parent.mkdir(parents=True)
+        path.touch()
+    for script in Path(TOP, "debian").glob("*.postrm"):
+        subprocess.run(["sh", "-c", re.sub("/(var|etc)/", r"%s/\1/" % tmp_path, script.read_text()), "postrm", "purge"], check=True)
+    check(all(path.exists() for path in kept) and state(tmp_path) == "unchanged", "a purge has deleted data, or has left the unit blocked")

@@ -69,7 +69,8 @@ def backup_and_restore() -> None:
 
         def stored() -> set[str]:
             return set(script("in", *rclone, "lsf", ":s3:backups/kv").split())
-        old = {"rusd-backup-1-aaaaa.db", "other-backup-1-aaaaa.db"}
+        others = {space.name + ".other-backup-1-aaaaa.db", "other.rusd-backup-1-aaaaa.db"}
+        old = others | {space.name + ".rusd-backup-1-aaaaa.db"}
         for name in old:
             script("in", *rclone, "touch", "--timestamp=2020-01-01T00:00:00", ":s3:backups/kv/" + name)
 
@@ -79,11 +80,11 @@ def backup_and_restore() -> None:
         with release.writer(3, *login) as before:
             before.progresses()
             release.upgrade("backup.enabled=true", "backup.schedule=* * * * *", "backup.maxAge=1d")
-            until(lambda: (now := stored()) - old and now & old == {"other-backup-1-aaaaa.db"}, "a scheduled backup replaces only this release's old one")
+            until(lambda: (now := stored()) - old and now & old == others, "a scheduled backup replaces only this release's old one")
             before.progresses()
         # No backup has later writes, so the client stops for the last one.
         run_now(space, "rusd-backup", "last")
-        snapshot, = (name for name in stored() if name.startswith("last-"))
+        snapshot, = (name for name in stored() if name.startswith(space.name + ".last-"))
 
         def suspend() -> None:
             release.upgrade("suspend=true", "backup.enabled=false")
@@ -234,7 +235,7 @@ def secured_bucket() -> None:
             release.refresh_mounts()
             wait_for_archive(release, client)
         release.settles(1)
-        script("in", *rclone, "touch", "--timestamp=2020-01-01T00:00:00", ":s3:backups/kv/rusd-backup-1-aaaaa.db.bin")
+        script("in", *rclone, "touch", "--timestamp=2020-01-01T00:00:00", ":s3:backups/kv/%s.rusd-backup-1-aaaaa.db.bin" % space.name)
         run_now(space, "rusd-verify", "rehearsal")
         run_now(space, "rusd-backup", "last")
         snapshot, = script("in", *rclone, "lsf", "--files-only", ":s3:backups/kv").split()

@@ -1,6 +1,8 @@
 {{- if .Values.backup.enabled }}
 {{- $name := printf "%s-backup" (include "rusd.name" .) }}
 {{- $remote := include "rusd.remote" (list . "snapshots") }}
+{{- /* Releases of the same name may share s3.path. A namespace contains no dot. */}}
+{{- $prefix := printf "/%s." .Release.Namespace }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "rusd.metadata" (dict "root" . "suffix" "-backup") | nindent 2 }}
@@ -31,7 +33,7 @@ spec:
           {{- end }}
             - name: upload
               {{- include "rusd.rclone" . | nindent 14 }}
-              command: [rclone, copyto, --verbose, /scratch/snapshot.db, {{ printf "%s/$(POD).db" $remote | quote }}]
+              command: [rclone, copyto, --verbose, /scratch/snapshot.db, {{ printf "%s%s$(POD).db" $remote $prefix | quote }}]
           {{- with .Values.backup.maxAge }}
           containers:
             - name: expire
@@ -42,8 +44,10 @@ spec:
                 - --verbose
                 - --max-depth=1
                 - --min-age={{ . }}
-                - --filter=- /$(POD).db
-                - --filter=+ /{{ $name }}-[0-9]*.db
+                - --filter=- {{ $prefix }}$(POD).db
+                {{- /* Another release's name may begin with this CronJob's. */}}
+                - --filter=- {{ $prefix }}{{ $name }}-*-backup-*
+                - --filter=+ {{ $prefix }}{{ $name }}-[0-9]*.db
                 - --filter=- **
                 - {{ quote $remote }}
           {{- end }}

@@ -385,13 +385,51 @@ restrictions_apply_next_to_a_file(void **state)
 }
 
 static void
+own_settings_apply_next_to_a_file(void **state)
+{
+	(void) state;
+	(void) setenv("RUSD_BACKUP_INTERVAL", "1d", 1);
+	(void) setenv("ETCD_ALLOW_BOOTSTRAP", "false", 1);
+	(void) setenv("RUSD_ARCHIVE_DRI", "a", 1);
+	accepted(next_to_file("archive-dir: ''\nbackup-interval: 24h",
+						  "--archive-dir=a --sandbox=false --wal-keep-size=1000001"));
+	assert_string_equal(config.archive_dir, "a");
+	assert_int_equal(config.wal_keep_size, 1000001);
+	assert_true(config.backup_interval > 0 && !config.allow_bootstrap && !config.sandbox);
+	not_told("is ignored");
+	told("unrecognized environment variable\",\"environment-variable\":\"RUSD_ARCHIVE_DRI");
+	refused_with(next_to_file("allow-bootstrap: true", ""), "ETCD_ALLOW_BOOTSTRAP conflicts with");
+	refused_with(next_to_file("archive-dir: b", "--archive-dir=a"), "--archive-dir conflicts with");
+	refused_with(next_to_file("sandbox: false", "--sandbox"), "--sandbox conflicts with");
+	refused_with(next_to_file("name: a", "--allow-bootstrap"), "is shadowed by");
+	(void) setenv("ETCD_ALLOW_BOOTSTRAP", "no", 1);
+	refused_with(config_argument, "for ETCD_ALLOW_BOOTSTRAP: parse error");
+}
+
+/* A new parameter in one of etcd's sections must not be missed. */
+static void
+own_settings_are_those_that_etcd_lacks(void **state)
+{
+	static char flags[1 << 14] = "\n";
+	FILE *file = fopen("test/regress/etcd-3.7.4-flags", "r");
+
+	(void) state;
+	assert_non_null(file);
+	assert_true(fread(flags + 1, 1, sizeof(flags) - 2, file) > 0);
+	(void) fclose(file);
+	for (const Param *param = params; param < params + param_count; param++)
+		if (param_is_own(param) !=
+			(strstr(flags, config_keep_formatted("\n%s\n", param->flag)) == NULL))
+			fail_msg("param_is_own() is wrong for %s", param->flag);
+}
+
+static void
 a_file_that_undoes_a_restriction_is_reported(void **state)
 {
 	static const char *const conflicts[][2] = {
 		{"client-transport-security: {client-cert-auth: false}", "--client-cert-auth"},
 		{"client-transport-security: {trusted-ca-file: a}", "--trusted-ca-file=b"},
 		{"tls-min-version: TLS1.2", "--tls-min-version=TLS1.3"},
-		{"sandbox: false", "--sandbox"},
 		{"experimental-peer-skip-client-san-verification: true",
 		 "--peer-skip-client-san-verification=false"},
 		{"name: a", "--listen-client-urls=https://127.0.0.1:1"},
@@ -405,7 +443,7 @@ a_file_that_undoes_a_restriction_is_reported(void **state)
 						(int) strcspn(conflicts[i][1], "="), conflicts[i][1]);
 		reported_with(next_to_file(conflicts[i][0], conflicts[i][1]), want);
 	}
-	reported_with(next_to_file("name: a", "--audit-log-kinds=all"), "must be a list of read");
+	refused_with(next_to_file("name: a", "--audit-log-kinds=all"), "must be a list of read");
 	reported_with(next_to_file("name: a", "--cipher-suites="), "has an empty entry");
 	(void) setenv("ETCD_TLS_MIN_VERSION", "TLSv1.2", 1);
 	reported_with(config_argument, "ETCD_TLS_MIN_VERSION: unknown tls-min-version");
@@ -422,9 +460,10 @@ a_file_that_undoes_a_restriction_is_reported(void **state)
 	(void) setenv("ETCD_CLIENT_CERT_AUTH", "false", 1);
 	accepted(next_to_file(
 		"client-transport-security: {client-cert-auth: true, trusted-ca-file: a, cert-file: c}",
-		"--trusted-ca-file=a --cert-file=d --sandbox=false --peer-auto-tls"));
+		"--trusted-ca-file=a --cert-file=d --peer-skip-client-san-verification --peer-auto-tls"));
 	not_told("conflicts with");
-	assert_true(config.client_cert_auth && config.sandbox && !config.peer_auto_tls);
+	assert_true(config.client_cert_auth && !config.peer_skip_client_san_verification &&
+				!config.peer_auto_tls);
 	assert_string_equal(config.cert_file, "c");
 }
 
@@ -699,6 +738,8 @@ main(void)
 		plain_test(a_misspelled_variable_is_harmless_where_nothing_is_lost),
 		plain_test(limits_without_effect_are_told),
 		file_test(restrictions_apply_next_to_a_file),
+		file_test(own_settings_apply_next_to_a_file),
+		file_test(own_settings_are_those_that_etcd_lacks),
 		file_test(a_file_that_undoes_a_restriction_is_reported),
 		plain_test(a_later_value_that_undoes_a_restriction_is_reported),
 		file_test(a_root_password_is_never_ignored),

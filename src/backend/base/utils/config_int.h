@@ -115,6 +115,8 @@ extern const Param *param_today(const Param *param);
 extern bool param_guards(const Param *param);
 /* Is it one of etcd's integer flags that count bytes?  Those also accept a size with a unit. */
 extern bool param_is_byte_count(const Param *param);
+/* Does etcd lack it?  Such a parameter also applies next to --config-file. */
+extern bool param_is_own(const Param *param);
 /* An old name is neutral. */
 extern ParamRole param_role(const Param *param);
 /* `flag` need not end with a NUL byte: callers pass a part of a text like "name=value". */
@@ -125,6 +127,7 @@ extern bool param_set(const Param *param, Config *into, const char *value,
 					  char error[CONFIG_ERROR_SIZE]);
 /* Returns the value as it is spelled in the list of choices, or NULL if it is not one of them. */
 extern const char *param_choice(const Param *param, const char *value);
+extern void param_copy(const Param *param, const Config *from, Config *into);
 extern bool param_is_default(const Param *param, const Config *from);
 extern const char *param_text(const Param *param, const Config *from);
 extern int64_t param_number(const Param *param, const Config *from);
@@ -254,7 +257,8 @@ extern void protection_announce(void);
 extern bool protection_is_revoked(const Param *param, const Config *before);
 /*
  * For a flag or variable next to --config-file, after the file was read.  Takes the value from
- * `outside` if it protects the member and the file has none.  Otherwise the file wins.
+ * `outside` if it protects the member and the file has none.  Otherwise the file wins.  One of rusd's
+ * own parameters is always taken, and must not contradict the file.
  */
 extern bool protection_keep(const Param *param, const Config *outside, ParamSource source,
 							char error[CONFIG_ERROR_SIZE]);

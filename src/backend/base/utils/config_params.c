@@ -88,6 +88,17 @@ param_today(const Param *param)
 	return param->today == NULL ? param : param_find(param->today, strcspn(param->today, "="));
 }
 
+bool
+param_is_own(const Param *param)
+{
+	/* These are in etcd's sections, and have ETCD_ variables too. */
+	static const char others[] =
+		"members-file,shutdown-quorum-wait,allow-bootstrap,peer-secret-file,"
+		"strict-security,root-password-file,auto-enable-auth";
+
+	return param_section(param)->own || config_list_has(others, param->flag, strlen(param->flag));
+}
+
 ParamRole
 param_role(const Param *param)
 {
@@ -164,6 +175,15 @@ put_number(const Param *param, Config *into, int64_t number)
 		*(bool *) place = number != 0;
 	else
 		*(int64_t *) place = number;
+}
+
+void
+param_copy(const Param *param, const Config *from, Config *into)
+{
+	if (is_text(param))
+		*params_text_of(param, into) = param_text(param, from);
+	else
+		put_number(param, into, param_number(param, from));
 }
 
 int64_t

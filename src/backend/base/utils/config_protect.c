@@ -300,6 +300,21 @@ file_drops_tls(const Param *param, const Config *outside)
 		   !config_urls_have_tls(urls);
 }
 
+/* No file that was written for etcd relies on rusd's own settings being ignored. */
+static bool
+keep_own(const Param *param, const Config *outside, ParamSource source, const char *name,
+		 char error[CONFIG_ERROR_SIZE])
+{
+	if (file_has(param) && values_differ(param, outside, &config))
+		return refuse(error,
+					  "%s conflicts with the configuration file %.600s, which has another value "
+					  "for %s: remove one of them",
+					  name, config.config_file, param->flag);
+	param_copy(param, outside, &config);
+	config_came_from(param, source);
+	return true;
+}
+
 bool
 protection_keep(const Param *param, const Config *outside, ParamSource source,
 				char error[CONFIG_ERROR_SIZE])
@@ -317,6 +332,8 @@ protection_keep(const Param *param, const Config *outside, ParamSource source,
 	else
 		param_variable(param, source == SOURCE_ETCD_VARIABLE ? "ETCD_" : "RUSD_", name,
 					   sizeof(name));
+	if (param_is_own(param))
+		return keep_own(param, outside, source, name, error);
 	if (role == PARAM_LISTENS
 			? file_drops_tls(param, outside)
 			: protects && file_has(param) && values_differ(param, outside, &config))

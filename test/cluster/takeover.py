@@ -7,9 +7,11 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import glob
+import http.client
 import itertools
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -242,6 +244,55 @@ def stopped_etcd(has_wal_dir: bool = False) -> Iterator[Node]:
         wait_until(lambda: glob.glob(node.data + "/member/snap/*.snap"), "etcd writes a snapshot file")
         kill(node)
         yield node
+
+
+@pytest.mark.parametrize("snapshot_count", [100000, 5], ids=["in-wal", "in-snapshot"])
+def test_v2_keys(snapshot_count: int) -> None:
+    """They are refused until they are deleted or given up."""
+    if not re.search(r"Version: 3\.[45]\.", content.told(ETCD, "--version")):
+        pytest.skip("this etcd has no v2 API")
+
+    def v2(method: str, path: str) -> None:
+        with contextlib.closing(http.client.HTTPConnection(node.endpoint, timeout=PATIENCE)) as connection:
+            connection.request(method, "/v2/keys" + path)
+            check(connection.getresponse().status in (200, 201), "%s %s fails" % (method, path))
+
+    def refused(key: str) -> str:
+        node.stop()
+        before = files(node.data)
+        refuses("such as " + key, *import_words(node))
+        as_rusd(node)
+        fails(node, "such as " + key)
+        same_files(before, node.data)
+        return re.search(r"add (--v2-deprecation=[\w-]+)", "".join(node.log()))[1]
+
+    with Node(ETCD, ["--enable-v2", "--snapshot-count=%d" % snapshot_count]) as node:
+        v2("PUT", "/service/leader?value=one")
+        put(node, *(b"k%d" % i for i in range(8)))
+        if snapshot_count == 5:
+            wait_until(lambda: any(b"/service/leader" in pathlib.Path(path).read_bytes() for path in glob.glob(node.data + "/member/snap/*.snap")), "a snapshot has the key")
+        flag = refused("/service/leader")
+        content.told(*import_words(node), flag)
+        shutil.rmtree(node.directory + "/imported")
+        node.flags.append(flag)
+        node.start()
+        check(len(keys(node)) == 8 and node.logged("they remain only in"), "the takeover gives up only the v2 keys")
+        kill(node)
+        undo(node, "--discard-writes")
+
+        node.flags[1:] = []
+        as_etcd(node)
+        node.start()
+        v2("POST", "/queue?value=job")
+        v2("DELETE", "/service/leader")
+        refused("/queue/")
+        as_etcd(node)
+        node.start()
+        v2("DELETE", "/queue?recursive=true")
+        node.stop()
+        as_rusd(node)
+        node.start()
+        check(len(keys(node)) == 8, "the takeover keeps the v3 keys")
 
 
 def test_takeover_process_has_its_row() -> None:

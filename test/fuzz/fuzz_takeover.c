@@ -39,7 +39,7 @@ static void
 load_snapshot(const uint8_t *data, size_t size)
 {
 	uint8_t *file = malloc(size + 12);
-	EtcdSnapshot snapshot;
+	EtcdSnapshot snapshot = {.index = 0};
 
 	Check(file != NULL);
 	file[0] = 1 << 3;
@@ -47,6 +47,9 @@ load_snapshot(const uint8_t *data, size_t size)
 	memcpy(put_padded_varint(file + 7, (uint32_t) size), data, size);
 	if (etcd_members_load(&members, (Bytes){file, size + 12}, &snapshot))
 		check_members();
+	v2_keys_apply(&snapshot.v2_keys, (Bytes){data, size});
+	(void) v2_keys_example(&snapshot.v2_keys);
+	v2_keys_clear(&snapshot.v2_keys);
 	free(file);
 }
 

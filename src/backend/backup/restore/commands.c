@@ -323,11 +323,11 @@ read_etcd_directory(const char *path, RestorePlan *plan, EtcdDirectory *etcd)
 	(void) snprintf(copy, sizeof(copy), "%s", path);
 	snap = dirname(copy);
 	if (!etcddir_lock(etcd, snap, plan->log_path, false) ||
-		!etcddir_read(etcd, snap, plan->log_path))
+		!etcddir_read(etcd, snap, plan->log_path) || !etcddir_check_v2(etcd))
 		return false;
 	plan->log_end = etcd->last_index;
 	plan->log_committed = etcd->committed;
-	if (etcd->has_v2_keys)
+	if (etcd->v2_key[0] != '\0')
 		log_warn("etcd has keys of the v2 API, which rusd does not serve: they are left out");
 	return true;
 }

@@ -86,7 +86,20 @@ read_etcd(const TakeoverPaths *paths, EtcdDirectory *etcd)
 			 LOG_UNSIGNED("members", etcd->members.count),
 			 LOG_UNSIGNED("last-term", etcd->last_term),
 			 LOG_UNSIGNED("last-index", etcd->last_index));
-	if (etcd->has_v2_keys)
+	return true;
+}
+
+/* Not in read_etcd(), because a takeover that is resumed has already given them up. */
+static bool
+check_v2_keys(EtcdDirectory *etcd)
+{
+	if (!etcddir_check_v2(etcd))
+	{
+		log_error("cannot take over the etcd data directory", LOG_TEXT("path", config.data_dir),
+				  LOG_TEXT("error", etcd->message));
+		return false;
+	}
+	if (etcd->v2_key[0] != '\0')
 		log_warn("etcd has keys of the v2 API, which rusd does not serve: they remain only "
 				 "in " DATADIR_ETCD_OLD);
 	return true;
@@ -302,7 +315,7 @@ takeover_begin(const TakeoverPaths *paths, EtcdDirectory *etcd)
 				  LOG_OFFLINE("undo-takeover"), LOG_TEXT("path", config.data_dir));
 		return false;
 	}
-	if (!read_etcd(paths, etcd) || !takeover_remove_staging(paths) ||
+	if (!read_etcd(paths, etcd) || !check_v2_keys(etcd) || !takeover_remove_staging(paths) ||
 		!check_resources(paths, etcd) || !waldir_is_free(paths->wal))
 		return false;
 	if (stage_member(paths, etcd))

@@ -208,6 +208,7 @@ read_snapshot(EtcdDirectory *directory, const char *snap, EtcdSnapshot *snapshot
 		SnapshotSearch search = {.index_max = index_max};
 		char path[PATH_MAX];
 
+		v2_keys_clear(&snapshot->v2_keys);
 		*snapshot = (EtcdSnapshot){.index = 0};
 		directory->members.count = directory->members.removals = 0;
 		if (!fs_each(AT_FDCWD, snap, note_snapshot, &search))
@@ -314,6 +315,18 @@ read_entries(EtcdDirectory *directory, const EtcdLog *log, BoltFile *file)
 	return true;
 }
 
+static void
+find_v2_key(EtcdDirectory *directory, const EtcdLog *log, V2Keys *keys)
+{
+	const char *key;
+
+	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
+		if (log->entries[i].kind == ETCD_ENTRY_NORMAL)
+			v2_keys_apply(keys, log->entries[i].data);
+	if ((key = v2_keys_example(keys)) != NULL)
+		(void) snprintf(directory->v2_key, sizeof(directory->v2_key), "%s", key);
+}
+
 /* Sets numbers[n] to field n of a protobuf message. */
 static void
 read_numbers(Bytes message, uint64_t numbers[4])
@@ -375,7 +388,7 @@ wal_matches(const EtcdDirectory *directory, const EtcdSnapshot *snapshot, BoltFi
 }
 
 static bool
-read_wal(EtcdDirectory *directory, const char *wal, const EtcdSnapshot *snapshot, uint64_t broken,
+read_wal(EtcdDirectory *directory, const char *wal, EtcdSnapshot *snapshot, uint64_t broken,
 		 BoltFile *file)
 {
 	EtcdLog log;
@@ -389,6 +402,7 @@ read_wal(EtcdDirectory *directory, const char *wal, const EtcdSnapshot *snapshot
 	/* etcd names no member if it cannot tell which one differs. */
 	directory->has_alarm = good && (has_alarm_for(directory, &log, file, directory->member_id) ||
 									has_alarm_for(directory, &log, file, 0));
+	find_v2_key(directory, &log, &snapshot->v2_keys);
 	etcdlog_close(&log);
 	if (!good || wal_matches(directory, snapshot, file))
 		return good;
@@ -417,7 +431,7 @@ etcddir_read(EtcdDirectory *directory, const char *snap, const char *wal)
 		   read_wal(directory, wal, &snapshot, broken, &file) &&
 		   check_lookups(directory, &file, path);
 	directory->snapshot_index = snapshot.index;
-	directory->has_v2_keys = snapshot.has_v2_keys;
+	v2_keys_clear(&snapshot.v2_keys);
 	bolt_close(&file);
 	return good;
 }
@@ -431,4 +445,17 @@ etcddir_check_source(EtcdDirectory *directory)
 						": use another member; to accept this one's data, start etcd and run "
 						"etcdctl alarm disarm",
 						directory->member_id);
+}
+
+bool
+etcddir_check_v2(EtcdDirectory *directory)
+{
+	return directory->v2_key[0] == '\0' ||
+		   strcmp(config.v2_deprecation, "write-only-drop-data") == 0 ||
+		   etcddir_fail(directory,
+						"etcd has keys of the v2 API, such as %s, which rusd does not serve: start "
+						"etcd again, move their clients to the v3 API, and delete them; to give "
+						"them up instead, add --v2-deprecation=write-only-drop-data, or set "
+						"v2-deprecation in the configuration file if there is one",
+						directory->v2_key);
 }

@@ -206,10 +206,8 @@ etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot)
 		return false;
 	store = parse_json(contents.of[1].bytes);
 	root = json_object_get(store, "Root");
-	*snapshot =
-		(EtcdSnapshot){.index = metadata.of[2].value,
-					   .term = metadata.of[3].value,
-					   .has_v2_keys = json_object_size(children_of(child_of(root, "1"))) > 0};
+	*snapshot = (EtcdSnapshot){.index = metadata.of[2].value, .term = metadata.of[3].value};
+	v2_keys_load(&snapshot->v2_keys, child_of(root, "1"));
 	good = load_store(members, root) && load_learners(members, metadata.of[1].bytes);
 	json_decref(store);
 	return good;

@@ -29,8 +29,8 @@ typedef struct EtcdDirectory
 	uint64_t applied;    /* index of the last entry that the database contains */
 	uint64_t revision;   /* of the database */
 	uint64_t data_bytes; /* all key versions in the database, and all WAL entries after `applied` */
-	bool has_v2_keys;
-	bool has_alarm; /* at the end of the Raft log, a CORRUPT alarm names this member or none */
+	char v2_key[128];    /* one key of the v2 API at the end of the Raft log, or "" */
+	bool has_alarm;      /* at the end of the Raft log, a CORRUPT alarm names this member or none */
 	EtcdMembers members;
 	char message[512];
 } EtcdDirectory;
@@ -52,6 +52,8 @@ extern bool etcddir_lock_segment(void *arg, int dir_fd, const char *name);
 must_check extern bool etcddir_read(EtcdDirectory *directory, const char *snap, const char *wal);
 /* May a cluster start from the member that was read? */
 must_check extern bool etcddir_check_source(EtcdDirectory *directory);
+/* Fails if it has keys of the v2 API, unless --v2-deprecation gives them up. */
+must_check extern bool etcddir_check_v2(EtcdDirectory *directory);
 /* For a snapshot, which has no Raft state: fails if it comes from a newer etcd. */
 must_check extern bool etcddir_check_snapshot(EtcdDirectory *directory, BoltFile *file);
 

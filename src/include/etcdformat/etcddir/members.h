@@ -9,6 +9,7 @@
 
 #include "base/format/walformat.h"
 #include "base/utils/config.h"
+#include "etcdformat/etcddir/v2keys.h"
 
 typedef struct EtcdMember
 {
@@ -33,10 +34,13 @@ typedef struct EtcdSnapshot
 {
 	uint64_t index;
 	uint64_t term;
-	bool has_v2_keys; /* clients of the v2 API have stored something */
+	V2Keys v2_keys;
 } EtcdSnapshot;
 
-/* Reads the contents of a *.snap file.  Returns false if it is corrupt or exceeds rusd's limits. */
+/*
+ * Reads the contents of a *.snap file into a zeroed `snapshot`.  Returns false if it is corrupt or
+ * exceeds rusd's limits.  In either case, the caller must call v2_keys_clear().
+ */
 must_check extern bool etcd_members_load(EtcdMembers *members, Bytes file, EtcdSnapshot *snapshot);
 
 /* The learner limit is a flag of etcd, so the caller must say whether etcd has accepted a learner. */

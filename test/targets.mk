@@ -63,7 +63,7 @@ $(call suite, check-mixed,                all $(LAST_PROGRAMS),  test/cluster/mi
 cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
 $(call cluster, access,       access relay)
 $(call cluster, alerts,       alerts loglines troubles conditions)
-$(call cluster, auto,         auto ownership starting)
+$(call cluster, auto,         auto ownership starting nearby)
 $(call cluster, crash,        torture)
 $(call cluster, data-repair,  data_repair)
 $(call cluster, eviction,     small_cache lost_writes)

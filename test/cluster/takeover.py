@@ -492,7 +492,7 @@ def test_without_old_files() -> None:
         shutil.rmtree(node.data + "/member/snap/etcd.old")
         node.start()
         check(len(keys(node)) == 8 and not os.path.exists(node.data + "/member/wal.old"), "the WAL has moved")
-    with Node(RUSD, environment=TAKE) as node:
+    with Node(RUSD, ["--allow-bootstrap=true"], environment=TAKE) as node:
         put(node, b"k")
         node.stop()
         undo_refuses(node, "no takeover to undo", "--discard-writes")
@@ -965,9 +965,9 @@ def test_source_is_lost() -> None:
             member.launch()
         winner.wait()
         kill(a, b)
-        # Nobody can tell the empty member about the takeover, so it bootstraps.
+        # Nobody can tell the empty member about the takeover, so it bootstraps if it may.
         os.rename(winner.data, winner.data + ".lost")
-        as_rusd(winner)
+        as_rusd(winner, RUSD_ALLOW_BOOTSTRAP="true")
         winner.launch()
         wait_until(lambda: probed_state(winner) == "member", "the empty member runs")
         for member in (a, b):

@@ -22,7 +22,7 @@ class Chart(Site, FilePods):
         (directory / "secret").write_text("s" * 32)
         (directory / "password").write_text("secret")
         super().__init__(options, directory, count, [
-            WAIT, RESTORE, "--backup-interval=6h", "--backup-keep=8", "--take-over-etcd", "--initial-cluster-token=chart",
+            WAIT, RESTORE, "--backup-interval=6h", "--backup-keep=8", "--take-over-etcd", "--allow-bootstrap=true", "--initial-cluster-token=chart",
             "--peer-secret-file=%s" % (directory / "secret"), "--root-password-file=%s" % (directory / "password"), "--auto-enable-auth"])
         self.login = ["--user=root:secret"]
         for m in self.all:

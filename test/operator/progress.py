@@ -68,6 +68,8 @@ def start_anew(operator: Operator, machine: Machine, message: str) -> None:
     if not any(map(has_data, world.running())):
         for member in members(world):
             member.settings.pop("allow-bootstrap", None)
+            if "take-over-etcd" in member.settings:
+                member.settings["allow-bootstrap"] = True
             member.settings["initial-cluster-state"] = world.setup["state"]
         correct_flags(operator, machine, message)
 
@@ -172,7 +174,7 @@ def give_up_bucket(operator: Operator, machine: Machine, message: str) -> None:
 
 # Messages that match etcd's cannot name a command.  They get the manual's procedure.
 REMEDIES: list[tuple[str, advice.Remedy]] = [
-    (r"--take-over-etcd", take_over),
+    (r"--take-over-etcd(?! is set)", take_over),
     (r"a copy of this data directory is in use", stop_copy),
     (r"^Error: .*#force-removed", restore_from_removed),
     (r"--force-new-cluster is still set", advice.unflag),

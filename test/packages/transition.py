@@ -37,13 +37,17 @@ def state(root: Path) -> str:
         return "blocked"
     if not (root / SETTINGS).exists():
         return "unchanged"
-    return "takes over" if "RUSD_TAKE_OVER_ETCD=true" in (root / SETTINGS).read_text() else "reads etcd's file"
+    settings = (root / SETTINGS).read_text()
+    return "takes over" if "RUSD_TAKE_OVER_ETCD=true" in settings else "replaces etcd" if "ETCD_DATA_DIR" in settings else "reads etcd's file"
 
 
 @pytest.mark.parametrize("files, with_rusd, with_rusd_etcd", [
     pytest.param({}, "unchanged", "reads etcd's file", id="no-etcd"),
     pytest.param(DEBIAN | REMOVED_PACKAGE, "blocked", "takes over", id="debian-etcd"),
     pytest.param({"etc/default/etcd": 'ETCD_DATA_DIR="/var/lib/etcd"\n', "var/lib/etcd/member/snap/db": ""}, "blocked", "takes over", id="other-directory"),
+    pytest.param({"etc/default/etcd": "# ETCD_CONFIG_FILE=/etc/etcd.yml\n"}, "blocked", "replaces etcd", id="no-data"),
+    pytest.param({"etc/default/etcd": "ETCD_CONFIG_FILE=/etc/etcd.yml\n"}, "blocked", "takes over", id="configuration-file"),
+    pytest.param({"etc/default/etcd": "", "etc/systemd/system/etcd.service.d/own.conf": "Environment=ETCD_DATA_DIR=/srv\n"}, "blocked", "takes over", id="drop-in"),
     pytest.param({"var/lib/etcd/member/snap/db": ""}, "blocked", "blocked", id="unconfigured-data"),
     pytest.param(DEBIAN | {"etc/systemd/system/etcd.service": ""}, "blocked", "blocked", id="custom-unit"),
     pytest.param({"etc/systemd/system/etcd.service": ""}, "blocked", "blocked", id="custom-unit-no-data"),

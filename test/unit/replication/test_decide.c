@@ -90,6 +90,9 @@ pick_empty_member(StartFacts *f)
 		f->archive = ARCHIVE_RESTORABLE;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
 	f->has_snapshot = f->call == LEADER_SILENT && pick(2); /* a called member can only join */
+	/* The two local signs are independent of the peers, so two members are enough. */
+	f->has_data_nearby = f->call == LEADER_SILENT && f->listed < MEMBERS && pick(2);
+	f->expects_etcd = f->call == LEADER_SILENT && f->listed < MEMBERS && pick(2);
 	f->has_rival = is_auto && pick(2);
 	f->has_round = pick(2);
 	f->is_confirmed = f->has_round && pick(2);
@@ -157,7 +160,8 @@ static void
 check_new_history(const StartFacts *f, StartDecision d)
 {
 	bool has_sign = f->has_unnamed_sign || f->peers[1].sign != SIGN_NONE ||
-					f->peers[2].sign != SIGN_NONE || COUNT(HAS_SIGN, HAS_SIGN) > 0;
+					f->peers[2].sign != SIGN_NONE || COUNT(HAS_SIGN, HAS_SIGN) > 0 ||
+					f->has_data_nearby;
 
 	REQUIRE(f->has_round && !f->is_removed && COUNT(KNOWS, KNOWS) + COUNT(ETCD, ETCD) == 0);
 	REQUIRE(!f->has_snapshot || d.action == START_RESTORE);
@@ -182,6 +186,7 @@ check_new_history(const StartFacts *f, StartDecision d)
 	REQUIRE(f->mode == MODE_NEW || COUNT(NEEDS_RESTORE, NEEDS_RESTORE) == 0);
 	if (f->is_ordered)
 		return;
+	REQUIRE(!f->expects_etcd);
 	REQUIRE(!has_sign && f->archive == ARCHIVE_EMPTY && COUNT(HALF_JOINED, KNOWS) == 0);
 	REQUIRE(f->mode == MODE_NEW || COUNT(SELF, EMPTY) == f->listed);
 	REQUIRE(COUNT(REJECTED, REJECTED) == 0 || f->is_confirmed);
@@ -285,6 +290,10 @@ follow_advice(StartFacts *f, StartDecision d)
 		f->peers[0].state = PEER_EXPECTS;
 	else if (d.reason == REASON_SNAP_DB)
 		f->has_snapshot = false;
+	else if (d.reason == REASON_NEARBY_BEFORE_RESTORE)
+		f->has_data_nearby = false;
+	else if (d.reason == REASON_NOTHING_TO_TAKE_OVER)
+		f->expects_etcd = false;
 	else if (d.reason == REASON_REMOVED)
 		f->is_removed = false;
 	else if (d.reason == REASON_FORBIDDEN)

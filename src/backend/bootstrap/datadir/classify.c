@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -307,6 +308,75 @@ datadir_classify(const char *path, const char *wal_dir, DirFacts *facts)
 		errno = facts->cause->error;
 	}
 	return facts->kind;
+}
+
+/* ---- nearby data directories ---- */
+
+typedef struct NearbySearch
+{
+	const char *path;
+	char *found;
+} NearbySearch;
+
+static bool
+is_same_file(const struct stat *file, const char *directory, const char *suffix)
+{
+	char path[JOINED_BYTES];
+	struct stat other;
+
+	(void) snprintf(path, sizeof(path), "%s%s", directory, suffix);
+	return stat(path, &other) == 0 && other.st_dev == file->st_dev && other.st_ino == file->st_ino;
+}
+
+/* Does search->found have another member's directory? */
+static bool
+is_other_data_directory(const NearbySearch *search)
+{
+	char path[JOINED_BYTES];
+	struct stat member;
+	DirFacts facts;
+
+	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER, search->found);
+	if (stat(path, &member) != 0 || !S_ISDIR(member.st_mode) ||
+		is_same_file(&member, search->path, "") ||
+		is_same_file(&member, search->path, "/" MEMBER_FOLDER))
+		return false;
+	/* A start that was refused leaves "member" behind, with RUSD_VERSION and no data. */
+	return datadir_classify(search->found, "", &facts) != DIR_EMPTY || !facts.member.has_version;
+}
+
+static bool
+is_plain_child(void *arg, int directory, const char *name)
+{
+	NearbySearch *search = arg;
+
+	(void) directory;
+	if (role_of_file(name) != ROLE_IGNORED &&
+		snprintf(search->found, PATH_MAX, "%s/%s", search->path, name) < PATH_MAX &&
+		is_other_data_directory(search))
+		return false;
+	search->found[0] = '\0';
+	return true;
+}
+
+bool
+datadir_find_nearby(const char *path, char found[PATH_MAX])
+{
+	NearbySearch search = {path, found};
+	char copy[PATH_MAX];
+
+	(void) snprintf(copy, sizeof(copy), "%s", path);
+	(void) snprintf(found, PATH_MAX, "%s", dirname(copy));
+	if (is_other_data_directory(&search))
+		return true;
+	/* This is another parent if the path is "." or a symbolic link. */
+	(void) snprintf(found, PATH_MAX, "%s/..", path);
+	if (is_other_data_directory(&search))
+		return true;
+	found[0] = '\0';
+	/* datadir_open() reports a directory that cannot be read. */
+	(void) fs_each(AT_FDCWD, path, is_plain_child, &search);
+	return found[0] != '\0';
 }
 
 /* ---- reading a member ---- */

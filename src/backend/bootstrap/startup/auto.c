@@ -131,8 +131,11 @@ prepare_candidate(Candidate *candidate, const StartupOrders *orders)
 
 /* The operator may change these while the member waits. */
 static void
-gather_files(StartFacts *facts)
+gather_files(Candidate *candidate)
 {
+	StartFacts *facts = &candidate->facts;
+
+	signs_gather_local(facts, candidate->nearby);
 	facts->is_ordered = order_is_fresh(my_fs, BOOTSTRAP_FILE);
 	facts->has_snapshot = snapdb_examine(my_fs, &(uint64_t){0}) == SNAPDB_OWN;
 }
@@ -140,7 +143,7 @@ gather_files(StartFacts *facts)
 static void
 gather_settings(Candidate *candidate)
 {
-	gather_files(&candidate->facts);
+	gather_files(candidate);
 	candidate->facts.forbids = !config.allow_bootstrap;
 	candidate->facts.restores = config.restore_from_archive;
 	candidate->facts.has_recovery_target =
@@ -241,7 +244,7 @@ await_decision(Candidate *candidate, const NodeBootstrap *founder)
 			probe_next(candidate, founder, now_ns);
 		else if (now_ns >= candidate->round_ns)
 		{
-			gather_files(&candidate->facts);
+			gather_files(candidate);
 			if (founder == NULL)
 				archive_helper_look(candidate, false);
 			action = candidate_step(candidate, now_ns);

@@ -15,6 +15,7 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/signs.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/consensus/consensus.h"
 #include "replication/peer/call.h"
@@ -697,11 +698,10 @@ bool
 bootstrap_check(void)
 {
 	char error[TEXT_ERROR_SIZE] = "";
-	DirKind kind;
+	DirKind kind = datadir_classify(config.data_dir, config.wal_dir, LARGE_STATIC(DirFacts));
 
 	if (validate_bootstrap_flags(error))
-		return true;
-	kind = datadir_classify(config.data_dir, config.wal_dir, LARGE_STATIC(DirFacts));
+		return (kind != DIR_EMPTY && kind != DIR_REMNANT) || signs_check_local();
 	if (kind == DIR_MEMBER || kind == DIR_ETCD)
 	{
 		log_warn("this member could not bootstrap or join a cluster if it lost its data",

@@ -1,9 +1,10 @@
 /*
  * signs.c
- *	  The file of signs: a member that falls silent still has its data.
+ *	  Signs of an earlier cluster on this machine, and the file of those that peers have given.
  *
- * It lists the sources in the syntax of --initial-cluster.  If it is empty or unreadable, the source
- * is unknown, so an interrupted write errs on the safe side.
+ * A member that falls silent still has its data, so the file lists such sources, in the syntax of
+ * --initial-cluster.  If it is empty or unreadable, the source is unknown, so an interrupted write
+ * errs on the safe side.
  *
  * src/backend/bootstrap/startup/signs.c
  */
@@ -15,12 +16,53 @@
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "bootstrap/datadir/classify.h"
 #include "bootstrap/startup/signs.h"
 #include "replication/membership/force.h"
 
 #define SIGNS_BYTES (START_PEERS_MAX * (CONFIG_URL_SIZE + 8))
 
 static uint64_t stored_digest; /* of the file's content; 0 if there is no file */
+
+void
+signs_gather_local(StartFacts *facts, char nearby[PATH_MAX])
+{
+	facts->has_data_nearby = datadir_find_nearby(config.data_dir, nearby);
+	facts->expects_etcd =
+		config.take_over_etcd && !(config.allow_bootstrap && config_is_set("allow-bootstrap"));
+}
+
+bool
+signs_check_local(void)
+{
+	StartFacts facts = {.mode = MODE_NEW,
+						.has_round = true,
+						.listed = 1,
+						.count = 1,
+						.peers = {{.state = PEER_SELF}},
+						.restores = config.restore_from_archive};
+	char path[PATH_MAX], text[START_TEXT_BYTES];
+	StartDecision decision;
+	FileOps *fs;
+
+	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER, config.data_dir);
+	if ((fs = fs_os_open(path)) != NULL)
+	{
+		facts.is_ordered = order_is_fresh(fs, BOOTSTRAP_FILE);
+		fs_os_close(fs);
+	}
+	signs_gather_local(&facts, path);
+	decision = start_decide(&facts);
+	if (decision.action == START_BOOTSTRAP || strcmp(config.initial_cluster_state, "existing") == 0)
+		return true;
+	start_explain(decision.reason, "", NULL, path, text);
+	if (config_is_auto())
+		log_warn("this member could join a cluster, but not bootstrap one",
+				 LOG_TEXT("reason", text));
+	else
+		log_error("failed to bootstrap", LOG_TEXT("error", text));
+	return config_is_auto();
+}
 
 void
 signs_load(Candidate *candidate)

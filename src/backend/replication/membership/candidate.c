@@ -74,6 +74,9 @@ candidate_decide(Candidate *c, uint64_t now_ns)
 	else if (rival != NULL && c->decision.reason == REASON_TWO_HISTORIES)
 		(void) snprintf(detail, sizeof(detail), "%s does not share the history of the leader",
 						rival);
+	else if (c->decision.reason == REASON_NEARBY ||
+			 c->decision.reason == REASON_NEARBY_BEFORE_RESTORE)
+		(void) snprintf(detail, sizeof(detail), "%.1000s", c->nearby);
 	else if (c->facts.call != LEADER_SILENT)
 		(void) snprintf(detail, sizeof(detail), "%" PRIx64, leader->cluster_id);
 	else

@@ -120,6 +120,8 @@ decide_alone(const StartFacts *f)
 	RULE(f->has_snapshot && (!f->restores || overrides_signs(f)), SNAP_DB);
 	RULE(overrides_signs(f), BOOTSTRAP);
 	RULE(f->forbids && !f->restores, FORBIDDEN);
+	RULE(f->has_data_nearby && f->restores, NEARBY_BEFORE_RESTORE);
+	RULE(f->has_data_nearby, NEARBY);
 	if (source != START_NO_PEER || f->has_unnamed_sign)
 	{
 		if (f->restores)
@@ -135,6 +137,8 @@ decide_alone(const StartFacts *f)
 	RULE(f->forbids, FORBIDDEN);
 	RULE(f->archive != ARCHIVE_EMPTY, ARCHIVE_IN_USE);
 	RULE(f->has_snapshot, SNAP_DB);
+	/* The flag may stay set after a takeover, so it must not prevent a restore. */
+	RULE(f->expects_etcd, NOTHING_TO_TAKE_OVER);
 	return DECISION(BOOTSTRAP, START_NO_PEER);
 }
 

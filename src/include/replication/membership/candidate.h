@@ -58,6 +58,7 @@ typedef struct Candidate
 	uint64_t founded_id;      /* MODE_NEW: the cluster id that follows from the flags */
 	char last_write[48]; /* ", no write after TIME" for the data of a removed member; or empty */
 	char archive_detail[START_DETAIL_BYTES];
+	char nearby[PATH_MAX]; /* the directory of facts.has_data_nearby */
 
 	StartDecision decision;
 	char reason[START_TEXT_BYTES];

@@ -109,6 +109,8 @@ typedef struct StartFacts
 	bool has_unnamed_sign;    /* its source cannot be probed */
 	bool is_ordered;          /* to bootstrap or to force, and the order has not expired */
 	bool has_snapshot;        /* member/snap/db has outlived the member's data */
+	bool has_data_nearby;     /* in the parent or a child of the data directory */
+	bool expects_etcd;        /* --take-over-etcd, without an explicit --allow-bootstrap=true */
 	bool lacks_store;
 	bool lacks_entries; /* a WAL repair has set them aside, and has not fetched them again */
 	bool

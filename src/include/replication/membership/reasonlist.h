@@ -12,6 +12,7 @@
 #define HAS_NO_DATA "this member has no data, "
 #define CHECK_VOLUME "check that the volume is mounted"
 #define OR_BOOTSTRAP "; to start an empty cluster all the same, run `<bootstrap>` on <seed>"
+#define USE_NEARBY "set --data-dir to that directory, or data-dir in the configuration file if there is one"
 #define WAITS_FOR "the takeover from etcd waits for <member>: "
 #define REJOIN_LATER "wait until the others serve, stop it, and run `<set-aside>`"
 #define SET_ASIDE_HERE "stop it, run `<set-aside>`, which keeps its data, and start it again"
@@ -93,6 +94,11 @@ START_REASON(REMOVED, "removed", BLOCK, "Only this removed member has data", "th
 	"restore a backup or this member's directory (doc/disaster-recovery.md); to start an empty cluster, " SET_ASIDE_HERE)
 START_REASON(FORBIDDEN, "forbidden", REFUSE, "`--allow-bootstrap=false`, and nothing is to be restored", HAS_NO_DATA "and --allow-bootstrap=false forbids an empty cluster",
 	"check that its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all members are lost")
+START_REASON(NEARBY, "nearby", REFUSE, "The parent or a child of the data directory has a directory `member`",
+	HAS_NO_DATA "but <detail> is a data directory too", USE_NEARBY OR_BOOTSTRAP)
+START_REASON(NEARBY_BEFORE_RESTORE, "nearby-before-restore", BLOCK, "The same, with `--restore-from-archive`",
+	HAS_NO_DATA "but <detail> is a data directory too, and may be ahead of the archive",
+	USE_NEARBY "; to restore the archive instead, run `rusdctl set-aside --data-dir=DATA_DIR` on that directory")
 START_REASON(SIGN_BEFORE_RESTORE, "sign-before-restore", BLOCK, "One of the next two, with `--restore-from-archive`",
 	HAS_NO_DATA "but has seen an earlier cluster that may be ahead of the archive: <member> has connected to it or responded",
 	"start that cluster and rejoin it; if its majority is lost for good, run `rusdctl force-new-cluster --data-dir=DATA_DIR` on a survivor, even a read replica; to restore the archive instead, stop all survivors and run `rusdctl set-aside --data-dir=DATA_DIR` there, then stop this member, and remove its file earlier-cluster")
@@ -110,6 +116,9 @@ START_REASON(ARCHIVE_IN_USE, "archive-in-use", REFUSE, "The archive has data tha
 START_REASON(SNAP_DB, "snap-db", REFUSE, "An empty store's snapshot would replace what may be the last copy",
 	"this member has lost its data, but member/snap/db has a snapshot of it",
 	"move that file out of the data directory, then restore it with `<restore snapshot>`, or start again for an empty cluster")
+START_REASON(NOTHING_TO_TAKE_OVER, "nothing-to-take-over", REFUSE, "`--take-over-etcd`, without an explicit `--allow-bootstrap=true`",
+	"--take-over-etcd is set, but the data directory has no data",
+	"set --data-dir to etcd's directory, or data-dir in the configuration file if there is one, and " CHECK_VOLUME "; to start an empty cluster, remove the flag or add --allow-bootstrap=true")
 START_REASON(OWNER_UNKNOWN, "owner-unknown", WAIT, "The seed has not yet seen the archive idle for three heartbeat periods", "all members are empty: checking that no cluster writes to --archive-remote before restoring it", "")
 START_REASON(WILL_RESTORE, "will-restore", WAIT, "As in the next row, on another member or before the second round", "all members are empty: <seed> is restoring <detail>", "")
 START_REASON(RESTORE, "restore", RESTORE, "The seed has a backup, and has found all members empty twice", "all members are empty: <seed> is restoring <detail>", "")
@@ -186,6 +195,7 @@ START_REASON(TAKEOVER_ALARM, "takeover-alarm", BLOCK, "The newest member may be 
 #undef HAS_NO_DATA
 #undef CHECK_VOLUME
 #undef OR_BOOTSTRAP
+#undef USE_NEARBY
 #undef WAITS_FOR
 #undef REJOIN_LATER
 #undef SET_ASIDE_HERE

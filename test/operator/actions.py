@@ -131,6 +131,7 @@ class Operator:
             return
         machine.program = "etcd" if machine.is_etcd else world.server
         machine.volume.may_fork |= "force-new-cluster" in machine.settings
+        machine.volume.repeats_flag = "force-new-cluster" in machine.settings and os.path.exists(os.path.join(machine.stored, "force-flag-used"))
         invariants.note_signs(world, machine)
         world.messages.clear()
         world.lines_read = {name: len(m.log()) if m.is_running or m is machine else world.lines_read[name] for name, m in world.machines.items()}
@@ -387,6 +388,7 @@ class Operator:
         if done.returncode != 0 and "no outcome" not in done.stdout:
             return False
         world.has_overridden = True
+        machine.volume.repeats_flag = False
         machine.volume.may_fork |= done.returncode != 0 or not machine.is_running or not peers & invariants.serving_peers(world, machine)
         return True
 

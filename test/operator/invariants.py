@@ -111,8 +111,10 @@ def observe(world: World) -> None:
             world.has_overridden = True
             note_restore(world, machine, {number for sign in signs if not sign.peer for number in sign.writes})
             world.note("    %s has restored the archive" % machine.name)
-    for history in histories.values():
+    for machine, history in histories.items():
         if history and history not in world.is_expected:
+            if machine.volume.repeats_flag and machine in world.production:
+                world.forced_again.add(history)
             world.is_expected[history] = any(m.volume.may_fork for m in world.production)
             world.note("    new history %s, %s" % (history, "expected" if world.is_expected[history] else "unexpected"))
     for machine, history in histories.items():
@@ -277,7 +279,8 @@ def check_not_split(world: World, first: Ack, second: Ack) -> None:
     names = first.machine.name, second.machine.name
     order = list(world.is_expected)
     if first.history in order and second.history in order:
-        if first.history == second.history or not world.is_expected[max(first.history, second.history, key=order.index)]:
+        newer = max(first.history, second.history, key=order.index)
+        if first.history == second.history or not world.is_expected[newer] or newer in world.forced_again:
             raise Violation("split-brain", "%s and %s each acknowledge a write that the other lacks" % names, first.history != second.history)
 
 

@@ -41,6 +41,7 @@ class Volume:
     """What the operator knows about a data directory.  It moves with the directory."""
     history: str | None = None              # the last one that its server reported
     may_fork: bool = False                  # a new history here is expected: see "Excuses" in the README
+    repeats_flag: bool = False              # its last two starts had --force-new-cluster
     signs: dict[str, set[int]] | None = None    # if it bootstrapped despite signs of an earlier cluster: the writes behind each
     may_only_join: bool = False             # it bootstrapped with --allow-bootstrap=false, as a late founder may
     peers: set[str] = field(default_factory=set)    # the peer URLs in its member list at its last write

@@ -92,6 +92,10 @@ class Mutant:
         if self.is_server and self.member.parent.with_suffix(".forced").exists():
             self.argv.append("--force-new-cluster")
 
+    def forgotten_flag_forces(self) -> None:
+        if self.is_server:
+            (self.member / "force-flag-used").unlink(missing_ok=True)
+
     def joins_the_copy(self) -> None:
         if not self.is_server:
             return

@@ -140,6 +140,14 @@ class Procedures:
         return [*self.halt(self.members), *self.new_archive(), "flag " + survivor, "start " + survivor, "write",
                 "unflag " + survivor, *self.maybe(self.lose(rest)), *self.rejoin(rest)]
 
+    def force_twice(self) -> list[str]:
+        """The flag stays set, perhaps on all members.  One of them may be forced while the others are down."""
+        survivor, *rest = self.shuffled()
+        first, *later = self.shuffled()
+        return [*self.halt(self.members), "flag " + survivor, "start " + survivor, "write", *self.lose(rest), *self.maybe(each("flag", rest)),
+                *self.rejoin(rest), "write", *self.halt([*later, *self.maybe([first])]), "start " + first, *self.maybe(["force " + first]), "write",
+                *self.maybe(self.halt([first])), *each("start", later), "write", "start " + first, "write", *each("unflag", self.members)]
+
     def force_running(self) -> list[str]:
         survivor, *rest = self.shuffled()
         return [*self.chooser.choice([self.halt, self.lose])(rest), "force " + survivor, "write", *self.rejoin(rest)]
@@ -281,6 +289,8 @@ def choose_procedures(chooser: random.Random, setup: dict[str, str]) -> list[str
         names += ["witness_outage", "replace_witness", "serve_alone_in_turn"] * 3
     if "members-file" in setup:
         names += ["resize", "overlapping_restarts"] * 2
+    if setup["members"] == "2":
+        names += ["force_twice"] * 4
     if setup["members"] == "1":
         names += ["resize"] * 4
     if setup["state"] == "auto":
@@ -339,6 +349,8 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     setup = choose_setup(chooser, has_etcd, has_old)
     if seed % 2 and "from" not in setup:            # not a draw, which would change the seed's steps
         setup["strict-security"] = "yes"
+    if seed % 10 == 6 and setup["members"] == "3" and "from" not in setup:
+        setup["members"] = "2"
     if "standby" in setup and has_rclone:
         setup["standby"] = "archived"
     enabled = choose_procedures(chooser, setup)

@@ -29,6 +29,9 @@ ROWS = [
     ("wrong-value", "takeover_spreads_corruption", "members=1 state=new from=etcd: stop m1; recover m1; write"),
     # The forced member reports a condition, because its peers reject its certificate.
     ("split-brain", "force_asks_no_peer", "members=3 state=auto tls=yes: stop m3; renew m3 other-ca; start m3; write; force m3; stop m3; start m3; write"),
+    # m2 has no quorum without m1, is down, and has joined without the flag.  But it was forced meanwhile.
+    ("split-brain", "forgotten_flag_forces", "members=2 state=auto: stop m1; wipe m2; flag m1; start m1; write; start m2; settle; write; "
+                                             "stop m1; force m2; write; stop m2; start m1; write; start m2; write"),
     ("captured", "joins_the_copy", "members=3 state=new: stop m1; clone m1; start lab; write; start m4; write"),
     ("empty", "restart_ignores_archive", "members=1 state=new archive=yes: audit; unmount m1; start m1; write"),
     ("forbidden", "bootstrap_always_allowed", "members=1 state=new forbid-bootstrap=yes: wipe m1; start m1; write"),

@@ -105,6 +105,7 @@ class World:
         self.superseded: set[str] = set()                   # those that were stopped while it restored another
         self.has_short_window = False                       # retention may have deleted files
         self.has_broken_archive = False                     # by a lifecycle rule or a wrong key
+        self.forced_again: set[str] = set()                 # the histories that a repeated --force-new-cluster began
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.has_rot = False
         self.has_switched = False                           # to the standby, or tried to

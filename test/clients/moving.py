@@ -70,7 +70,7 @@ def test_saved(tools: Tools) -> None:
         done = tools.run("--endpoints", old.endpoint, "snapshot", "save", path)
         check((done.returncode, done.stdout.splitlines()[0]) == (0, "Snapshot saved at " + path), done.stdout + done.stderr)
         check(not os.path.exists(path + ".part"), "nothing is left beside it")
-        done = tools.make(old.directory, "snapshot", "restore", path)
+        done = tools.make(old.directory, "snapshot", "restore", path, "--bump-revision=0")
         check(done.returncode == 0, done.stderr)
         with tools.node(old.directory) as new:
             check(hash_of(new) == hash_of(old), "both have the same")

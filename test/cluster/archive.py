@@ -16,6 +16,7 @@ import pytest
 
 from cluster import Cluster
 from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
+from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
@@ -61,11 +62,12 @@ def restored(archive: Archive, program: str, *flags: str) -> Node:
         node.remove()
     check(done.returncode == 0, done.stderr)
     node.start()
+    node.skip = last_skip(node)
     return node
 
 
 def state_of(node: Node, revision: int = 0, user: bool = False) -> tuple[int, int, list]:
-    """Hash and revision, and the leases with their keys."""
+    """Hash and revision, and the leases with their keys.  For a restored node, it is the revision from which it has skipped."""
     client = Client(node.endpoint)
     if user:
         client.log_in("root", "secret")
@@ -75,7 +77,8 @@ def state_of(node: Node, revision: int = 0, user: bool = False) -> tuple[int, in
         told = client.call("Lease/LeaseTimeToLive", client.message("LeaseTimeToLiveRequest", ID=lease.ID, keys=True))
         leases.append((lease.ID, told.grantedTTL, sorted(told.keys)))
     client.close()
-    return answer.hash, answer.hash_revision, sorted(leases)
+    before, after = getattr(node, "skip", (0, 0))
+    return answer.hash, before if answer.hash_revision == after else answer.hash_revision, sorted(leases)
 
 
 def delete(client: Client, key: bytes, end: bytes = b"") -> int:

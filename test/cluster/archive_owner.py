@@ -20,6 +20,7 @@ from disk_full import tmpfs
 from node import PATIENCE, Client, Node, wait_until
 from paste import obey, quoted
 from recovery import RESTORE, content, started
+from skips import KEEP_REVISION
 
 pytestmark = pytest.mark.slow
 
@@ -488,7 +489,7 @@ def test_revision_of_two_histories(site):
     pods = started(site)
     first, second = pods.save(b"key-1"), pods.save(b"key-2")
     pods.lose_all()
-    restore_by_hand(pods, *pods.remote, "--to-revision=%d" % first)
+    restore_by_hand(pods, *pods.remote, "--to-revision=%d" % first, KEEP_REVISION)
     pods.begin(1)
     pods.backed_up(2)
     assert pods.put(b"key-other") == second
@@ -502,6 +503,21 @@ def test_revision_of_two_histories(site):
     choose(pods, pods.histories()[0])
     pods.seed.flags += [RESTORE, "--restore-to-revision=%d" % second]
     assert pods.come_back()[0] == [b"key-1", b"key-2"]
+
+
+def test_target_in_a_gap(site):
+    """It selects the history that has the revision, or fails."""
+    pods = started(site)
+    first, second = pods.save(b"key-1"), pods.save(b"key-2")
+    pods.lose_all()
+    restore_by_hand(pods, *pods.remote, "--to-revision=%d" % first)
+    pods.begin(1)
+    pods.backed_up(2)
+    last = pods.save(b"key-last")
+    pods.seed.stop()
+    for revision in first, second, second + 1, last - 2, last:
+        ended = pods.offline("rehearse", "--to-revision=%d" % revision)
+        assert (ended.returncode == 0) == (revision in (first, second, last)), ended.stderr
 
 
 def test_election_after_a_snapshot_needs_no_choice(site, top):

@@ -14,7 +14,8 @@ import pytest
 import recovery
 from auto import AUTO, Pods, lose_volume, page, waits
 from node import PATIENCE, error_of, wait_until
-from recovery import BUMP, RESTORE, content, started
+from recovery import RESTORE, content, started
+from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
@@ -245,29 +246,29 @@ def test_standby_stays_a_standby(site, primary, is_in_backup):
     standby.must("follow", "--switch", "--lost")
     revision = standby.save(b"key-3")
     keys, header = standby.come_back()
-    assert keys == [b"key-1", b"key-2", b"key-3"] and header.revision == revision + BUMP
+    assert keys == [b"key-1", b"key-2", b"key-3"] and last_skip(standby.seed) == (revision, header.revision)
     standby.put(b"key-4")
     standby.login = []
     assert "user name is empty" in error_of(standby.put, b"key-5")[1]
 
 
-def test_promotion_after_a_restore_bumps(site, primary):
+def test_promotion_after_a_restore_skips(site, primary):
     standby = started(site, RESTORE)
     replicate(primary, standby, "key-1")
     standby.login = primary.login
     standby.must("follow", "--switch", "--lost")
-    seen = standby.save(b"key-promoted")
+    copied, seen = last_skip(standby.seed)[0], standby.save(b"key-promoted")
     standby.lose_all()
-    standby.seed.flags.append("--restore-to-revision=%d" % (seen - 1))
+    standby.seed.flags.append("--restore-to-revision=%d" % copied)
     standby.launch(standby.seed)
     waits(standby.seed, "was restored from an archive")
     standby.seed.flags.pop()
     standby.backed_up(2)
     standby.must("follow", "--switch", "--lost")
-    assert standby.state()[0] == [b"key-1"] and standby.state()[1].revision >= seen + BUMP
+    assert standby.state()[0] == [b"key-1"] and standby.state()[1].revision > seen
     with standby.client() as client:
         assert "compacted" in error_of(lambda: client.range(b"key-1", revision=seen))[1]
-    # The replay repeats the bump, because the backup has it.
+    # The replay repeats the skip.
     seen = standby.save(b"key-again")
     keys, header = standby.come_back()
-    assert keys == [b"key-1", b"key-again"] and header.revision >= seen + BUMP
+    assert keys == [b"key-1", b"key-again"] and last_skip(standby.seed) == (seen, header.revision)

@@ -25,6 +25,7 @@ from node import PATIENCE, TOP, Client, Node, check, children_of, error_of, miss
 from paste import obey_rusdctl, quoted
 from regrant import node_of_level_18
 from running import Running
+from skips import KEEP_REVISION
 from writers import Writers, hashes_agree
 
 pytestmark = pytest.mark.slow
@@ -399,6 +400,7 @@ def restore(tools: Tools, node: Node, *words: str, file: str = "saved.db") -> No
     shutil.rmtree(node.data)
     peer = "http://127.0.0.1:%d" % node.peer
     utility = tools.ctl if tools.old == tools.server else os.path.join(os.path.dirname(tools.old), "etcdutl")
+    words = [word for word in words if word != KEEP_REVISION or utility == tools.ctl]
     subprocess.run([utility, "snapshot", "restore", os.path.join(node.directory, file), "--data-dir", node.data, "--initial-cluster", "default=" + peer,
                     "--initial-advertise-peer-urls", peer, *words], capture_output=True, check=True)
     node.start()
@@ -420,12 +422,13 @@ def test_another_history(tools: Tools) -> None:
     grow = ("put lost other", "put b 1", "put c 1")
     with Node(tools.old) as old, Node(tools.server) as new:
         do(tools, old, "put kept 1", "snapshot save %s/saved.db" % old.directory)
-        for words, writes, why in (((), (), "has gone backwards"), ((), grow, "keys differ at revision 3"),
-                                   ((), (*grow, "compaction 3"), "keys differ at revision 3"),
+        for words, writes, why in (((KEEP_REVISION,), (), "has gone backwards"), ((KEEP_REVISION,), grow, "keys differ at revision 3"),
+                                   ((), grow, "keys differ at revision 3"),
+                                   ((KEEP_REVISION,), (*grow, "compaction 3"), "keys differ at revision 3"),
                                    (("--initial-cluster-token=second",), grow, "restored or replaced"),
                                    (("--bump-revision=1", "--mark-compacted"), grow, "keys differ at revision 3"),
                                    (("--bump-revision=100", "--mark-compacted"), (), "has compacted changes")):
-            restore(tools, old)
+            restore(tools, old, KEEP_REVISION)
             do(tools, old, "put lost 1")
             with tools.follow([old], [new]) as command:
                 begins(command)
@@ -443,12 +446,14 @@ def test_other_users(tools: Tools) -> None:
     """The keys are the same, and only users and roles show the restore."""
     with Node(tools.old, ["--bcrypt-cost=4"]) as old, Node(tools.server) as new:
         do(tools, old, "put a 1", "snapshot save %s/early.db" % old.directory, "user add u:first", "snapshot save %s/saved.db" % old.directory)
-        for writes, why in (((), "has gone backwards"), (("user add u:second",), "users and roles differ")):
-            restore(tools, old)
+        skip = "users and roles differ" if tools.old == tools.server else "has gone backwards"
+        for words, writes, why in (([KEEP_REVISION], (), "has gone backwards"), ([KEEP_REVISION], ("user add u:second",), "users and roles differ"),
+                                   ([], (), skip)):
+            restore(tools, old, KEEP_REVISION)
             with tools.follow([old], [new]) as command:
                 begins(command)
                 with standing_still(command.process.pid):
-                    restore(tools, old, file="early.db")
+                    restore(tools, old, *words, file="early.db")
                     do(tools, old, *writes)
                 is_refused(tools, command, old, new, why)
 
@@ -506,7 +511,7 @@ def test_two_clusters(tools: Tools) -> None:
         is_noticed()
         do(tools, old, "snapshot save %s/saved.db" % other.directory, "put a 1")
         peer = "http://127.0.0.1:%d" % old.peer
-        restore(tools, other, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer)
+        restore(tools, other, KEEP_REVISION, "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer)
         is_noticed()
         tools.switch([old], [new])
 

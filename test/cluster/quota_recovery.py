@@ -17,6 +17,7 @@ import pytest
 from cluster import Cluster
 from disk_full import tmpfs
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise, wait_until
+from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
@@ -136,10 +137,7 @@ def restored_revision(server: str, source: Client) -> int:
             file.writelines(part.blob for part in source.stream("Maintenance/Snapshot", source.message("SnapshotRequest")))
         subprocess.run([server + "ctl", "snapshot", "restore", path, "--data-dir", node.data], check=True, capture_output=True)
         node.start()
-        client = Client(node.endpoint)
-        revision = client.range(b"none").header.revision
-        client.close()
-        return revision
+        return last_skip(node)[0]
 
 
 @pytest.mark.smoke

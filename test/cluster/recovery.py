@@ -17,10 +17,10 @@ import pytest
 from auto import AUTO, Pods, lose_volume, waits
 from cluster import STEADY_MS
 from node import PATIENCE, Client, children_of, error_of, missing, title_of, wait_until
+from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
-BUMP = 10**12
 RESTORE = "--restore-from-archive"
 
 # Logs each call with its input, and delays those that match a line of the file "hold".
@@ -175,9 +175,10 @@ def test_all_volumes_lost(site):
 
     assert not set(pods.settle().values()) & set(ids.values())
     keys, header = pods.state()
-    assert keys == [b"key-kept"] and header.revision == revision + BUMP and header.cluster_id != before.cluster_id
+    assert keys == [b"key-kept"] and last_skip(pods.seed) == (revision, header.revision) and header.cluster_id != before.cluster_id
     with pods.client() as client:
-        assert "compacted" in error_of(client.range, b"key-kept", revision=revision)[1]
+        assert client.range(b"key-kept", revision=revision).count == 1
+        assert "compacted" in error_of(client.range, b"key-kept", revision=revision + 1)[1]
     with contextlib.closing(Client(pods.seed.endpoint)) as client:
         assert "user name is empty" in error_of(client.range, b"key-kept")[1]
     pods.backed_up(2)
@@ -228,7 +229,8 @@ def test_interrupted_installation_with_wal_dir(site, top):
     pods = started(site, RESTORE)
     pods.save(b"key-kept")
     pods.seed.flags.append("--wal-dir=%s" % (top / "wal"))
-    assert pods.come_back()[0] == [b"key-kept"]
+    keys, before = pods.come_back()
+    assert keys == [b"key-kept"]
     pods.seed.stop()
     # As if only the control record had been moved in.
     member = pathlib.Path(pods.seed.stored)
@@ -240,7 +242,7 @@ def test_interrupted_installation_with_wal_dir(site, top):
     shutil.copy(member / "RUSD_VERSION", member / "recovered")
     pods.begin(1)
     keys, header = pods.state()
-    assert keys == [b"key-kept"] and header.revision < 2 * BUMP and not (member / "recovered").exists()
+    assert keys == [b"key-kept"] and header.revision == before.revision and not (member / "recovered").exists()
 
 
 def test_target_holds_once(site):
@@ -251,7 +253,7 @@ def test_target_holds_once(site):
     # A restored cluster without a backup has not used the target up.
     pods.hold("ignore-times")
     keys, header = pods.come_back()
-    assert keys == [b"key-1"] and header.revision == last + BUMP
+    assert keys == [b"key-1"] and last_skip(pods.seed) == (target, header.revision) and header.revision > last
     assert pods.come_back()[0] == [b"key-1"]
     pods.hold()
     pods.backed_up(2)

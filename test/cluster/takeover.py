@@ -32,6 +32,7 @@ from cluster import ELECTION_MS, Cluster, Member
 from disk_full import tmpfs
 from node import PATIENCE, SLOW_DISK, TOP, Client, Node, alive, change_members, check, children_of, error_of, free_ports, title_of, wait_until
 from proctypes import check_row
+from skips import last_skip
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
@@ -588,6 +589,7 @@ def test_restored_directories() -> None:
         etcd_restore(first, one)
         one.start()
         check(keys(one) == {b"a"} and len(members(one)) == 1, "one member has the snapshot's keys")
+        check(last_skip(one)[0] == 2, "it has skipped from the snapshot's revision")
         put(one, b"b")
         content.told(CTL, "--endpoints", one.endpoint, "snapshot", "save", second)
         kill(one)
@@ -604,6 +606,7 @@ def test_restored_directories() -> None:
         etcd_restore(second, c)
         cluster.start()
         check(all(keys(member) == {b"a", b"b"} for member in (a, b, c)), "all members have the snapshot's keys")
+        check(last_skip(one)[1] < status(a)["header"]["revision"] - 1, "they have skipped again")
         put(a, b"c")
         content.told(CTL, "--endpoints", a.endpoint, "snapshot", "save", third)
         kill(a, b, c)

@@ -11,7 +11,8 @@ from adoption import mount
 from auto import lose_volume, waits
 from membersfile import WAIT, FilePods
 from node import Client, error_of
-from recovery import BUMP, RESTORE, Site, site, top  # noqa: F401
+from recovery import RESTORE, Site, site, top  # noqa: F401
+from skips import last_skip
 from takeover import programs, stopped_cluster  # noqa: F401
 
 pytestmark = pytest.mark.slow
@@ -70,7 +71,7 @@ def test_from_takeover_to_total_loss(chart):
     pods.drop_incomplete()
     pods.begin(3)
     keys, header = pods.state()
-    assert keys == expected and header.revision == revision + BUMP
+    assert keys == expected and last_skip(seed) == (revision, header.revision)
     pods.check_closed()
 
     # The second loss follows a resize at once.

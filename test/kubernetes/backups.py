@@ -12,6 +12,7 @@ import time
 
 from kube import CHART, LIMIT, ROOT, Namespace, Release, Writer, attempt, check, measured, script, until
 from releases import PASSWORD, check_closed, check_not_serving, tls_secret
+from skips import clock_revision
 
 S3 = ("s3.image=localhost/rclone:local", "s3.path=backups/kv", "s3.provider=Minio", "s3.endpoint=http://minio:9000", "s3.existingSecret=s3")
 ARCHIVE = (*S3, "archive.enabled=true", "image.repository=localhost/rusd/loader")
@@ -91,7 +92,7 @@ def backup_and_restore() -> None:
             until(lambda: not release.pods(), "the pods are gone")
 
         suspend()
-        restore = ("suspend=false", "replicas=1", "restore.snapshot=" + snapshot, "restore.bumpRevision=1000000000")
+        restore = ("suspend=false", "replicas=1", "restore.snapshot=" + snapshot)
         release.refuses("requires new volumes", "upgrade", "rusd", CHART, "--reuse-values", "--set=" + ",".join(restore))
         space.kubectl("delete", "pvc", "-l", "app.kubernetes.io/instance=rusd")
         release.upgrade(*restore, "restore.snapshot=mistyped.db")
@@ -145,7 +146,7 @@ def all_volumes_lost() -> None:
             with release.writer(3, "--password", PASSWORD) as client:
                 archived = wait_for_archive(release, client)
                 run_now(space, "rusd-verify", "rehearsal")
-                before = revision(release)
+                before = max(revision(release), clock_revision())
                 began = release.lose_volumes(0, 1, 2, grace_period=grace_period)
                 release.settles(3)
                 measured("from the loss to three voters", time.monotonic() - began)
@@ -153,7 +154,7 @@ def all_volumes_lost() -> None:
                 lost, times = client.lost(release.ctl(0)), client.times()
                 check(not lost or (lost[0] > archived and lost == list(range(lost[0], lost[-1] + 1))), "only the last writes are lost: %s" % lost)
                 measured("window of the %d lost writes" % len(lost), times[lost[-1]] - times[lost[0] - 1] if lost else 0, goal=10)
-                check(revision(release) > before + 1000000000, "the revision was raised")
+                check(revision(release) > before, "the revision has skipped to the clock")
                 check_closed(release)
 
 

@@ -25,6 +25,7 @@ import pytest
 from cluster import STEADY_MS
 from content import ENVIRONMENT, ROOT, compare, questions, run, told
 from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, noise, wait_until
+from skips import KEEP_REVISION, last_skip
 
 pytestmark = pytest.mark.quick
 
@@ -57,12 +58,12 @@ class Place:
         return run(self.ctl, "snapshot", "restore", file or self.file, *words)
 
     def node(self, *words: str, name: str = "member", ports: "List[int] | None" = None, cluster: str = "", start: bool = True) -> Node:
-        """A member that begins with the file."""
+        """A member that begins with the file, and by default with its revision, as after a migration."""
         ports = ports or free_ports(2)
         peer = "http://127.0.0.1:%d" % ports[1]
         folder = self.path(name)
         done = self.restore("--data-dir", os.path.join(folder, "data"), "--name", name, "--initial-advertise-peer-urls", peer,
-                            "--initial-cluster", cluster or "%s=%s" % (name, peer), *words)
+                            "--initial-cluster", cluster or "%s=%s" % (name, peer), *(words or [KEEP_REVISION]))
         check(done.returncode == 0, "restored: %s" % done.stderr)
         check(os.path.isdir(os.path.join(folder, "data", "member", "snap")), "scripts for etcd see that there is data")
         return Node(self.server, ["--name", name], directory=folder, ports=ports, start=start)
@@ -291,13 +292,14 @@ def test_several_members(place: Place) -> None:
     names, steady = ("a", "b", "c"), "--election-timeout=%d" % STEADY_MS
     ports = {name: free_ports(2) for name in names}
     cluster = ",".join("%s=http://127.0.0.1:%d" % (name, ports[name][1]) for name in names)
-    nodes = [place.node(name=name, ports=ports[name], cluster=cluster, start=False) for name in names]
+    nodes = [place.node("--initial-cluster-token=several", name=name, ports=ports[name], cluster=cluster, start=False) for name in names]
     try:
         for node in nodes:
             node.flags.append(steady)
             node.launch()
         for node in nodes:
             node.wait_ready()
+        check(len(set(map(last_skip, nodes))) == 1, "all have skipped alike")
         told(place.ctl, "--endpoints", nodes[0].endpoint, *ROOT, "alarm", "disarm")
         told(place.ctl, "--endpoints", nodes[1].endpoint, *ROOT, "put", "all", "know")
         client, peer = free_ports(2)
@@ -330,7 +332,9 @@ def test_alone_again(place: Place) -> None:
     with place.node(name="a", ports=ports["a"], cluster=cluster, start=False) as node:
         node.flags.append("--force-new-cluster")
         node.start()
-        as_before(place, node)
+        before, _ = last_skip(node)
+        served = told(place.ctl, "--endpoints", node.endpoint, *ROOT, "endpoint", "hashkv").split(", ")[1]
+        check("revision %d" % before in place.expected() and "hash at %d: %s, " % (before, served) in "\n".join(place.expected()), "it has all keys")
         told(place.ctl, "--endpoints", node.endpoint, *ROOT, "alarm", "disarm")
         told(place.ctl, "--endpoints", node.endpoint, *ROOT, "put", "after", "the loss")
         node.stop(signal.SIGKILL)
@@ -406,8 +410,9 @@ def test_raised(place: Place) -> None:
         client.log_in("root", "secret")
         newest = client.range(b"k0").header.revision
         kept = client.range(b"k0", revision=newest).kvs[0]
-        check(newest > 1000 and kept.mod_revision == 2, "revision %d, of a key %d" % (newest, kept.mod_revision))
-        check("compacted" in str(error_of(client.range, b"k0", revision=newest - 1)), "what is below is compacted")
+        check(last_skip(node)[0] > 1000 and last_skip(node)[1] == newest and kept.mod_revision == 2, "revision %d, of a key %d" % (newest, kept.mod_revision))
+        for revision in 2, newest - 1:
+            check("compacted" in str(error_of(client.range, b"k0", revision=revision)), "what is below is compacted")
         send, answers = client.duplex("Watch/Watch", client.metadata)
         send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"k0", start_revision=newest - 5)))
         ended = next(answer for answer in answers if answer.canceled)

@@ -16,12 +16,12 @@ from archive_list import listing
 from auto import waits
 from content import run, told
 from node import Client, Node, error_of, missing, wait_until
+from skips import last_skip
 from stored import ARCHIVING, AUTO, CHEAP, HERE, NO_PASSWORD, ROOT, all_keys, as_user, backups, permit_twice, read_state, save, secret_of, unpack
 
 pytestmark = pytest.mark.slow
 
 RESTORE = [AUTO, "--restore-from-archive"]
-BUMP = 10**12
 READ, WRITE, READWRITE = range(3)
 UNMARKED = "f6b53d1"            # its backups do not say that they are a standby's
 
@@ -50,8 +50,9 @@ def state_of(node, first=0, last=0):
 def keys_in(state, revision=None):
     """All keys at a revision, from the changes that lead to it."""
     found = {}
-    for number in range(state["first"], (revision or state["last"]) + 1):
-        found.update((change[0], change) for change in state["changes"][str(number)])
+    for number, changed in state["changes"].items():
+        if int(number) <= (revision or state["last"]):
+            found.update((change[0], change) for change in changed)
     return [found[key] for key in sorted(found) if len(found[key]) > 1]
 
 
@@ -75,17 +76,17 @@ def check_users(node, auth):
                 assert error_of(client.put, b"p", b"") is None and (error_of(client.range, b"p") is None) == may_read, user
 
 
-def check_restored(node, want, is_bumped=False):
-    """The node has all that was stored, and takes a write.  An automatic restore bumps the revision, which compacts the history."""
-    found = state_of(node)
-    assert found["cluster"] != want["cluster"] and keys_in(found) == keys_in(want) and rights(found["auth"]) == rights(want["auth"])
-    same = {"leases", "budgets", "alarms"} | (set() if is_bumped else {"compacted", "hash", "first", "last", "changes"})
-    for name in sorted(same & want.keys()):
+def check_restored(node, want):
+    """The node has all that was stored, with its history.  It has skipped from there, and takes a write."""
+    before, after = last_skip(node)
+    found = state_of(node, want["first"], want["last"])
+    assert before == want["last"] and found["cluster"] != want["cluster"]
+    assert rights(found["auth"]) == rights(want["auth"]) | {"revision": after}
+    for name in sorted({"leases", "budgets", "alarms", "compacted", "hash", "first", "last", "changes"} & want.keys()):
         assert found[name] == want[name], name
-    assert not is_bumped or found["first"] >= want["last"] + BUMP
     check_users(node, want["auth"])
     with as_user(node) as client:
-        assert client.put(b"k/000", b"restored").header.revision > found["last"] and client.range(b"k/000").kvs[0].value == b"restored"
+        assert client.put(b"k/000", b"restored").header.revision > after and client.range(b"k/000").kvs[0].value == b"restored"
 
 
 def restored(program, ctl, *source):
@@ -145,7 +146,7 @@ def test_directory(program, ctl, top):
 @sets_with("directory")
 def test_directory_as_source(program, top):
     with Node(program, [*CHEAP, *RESTORE, "--restore-source=%s/archive" % top]) as node:
-        check_restored(node, expected(top), is_bumped=True)
+        check_restored(node, expected(top))
 
 
 @sets_with("directory")
@@ -157,7 +158,7 @@ def test_directory_goes_on(program, ctl, top):
     for path in backups(archive)[1:]:
         path.unlink()
     with restored(program, ctl, "--archive=%s" % archive) as node:
-        assert state_of(node, want["last"])["auth"] == want["auth"]
+        assert state_of(node, want["last"], want["last"])["auth"] == want["auth"] | {"revision": last_skip(node)[1]}
         check_restored(node, want)
 
 
@@ -181,7 +182,7 @@ def test_bucket(program, ctl, top):
 @sets_with("bucket")
 def test_bucket_restores_automatically(program, top):
     with archiving(program, top) as node:
-        check_restored(node, expected(top), is_bumped=True)
+        check_restored(node, expected(top))
         save(node, top / "archive", b"in a fourth history")
         assert [each["state"] for each in listing(program, "--archive-remote=%s/archive" % top)["histories"]] == ["replaced"] * 3 + ["current"]
 
@@ -194,12 +195,12 @@ def test_bucket_goes_on(program, ctl, top):
         assert len(list(top.glob("archive/*/"))) == 3
         lose_volume(node)
         node.start()
-        check_restored(node, want, is_bumped=True)
+        check_restored(node, want)
         save(node, top / "archive", b"in a fourth history")
         lose_volume(node)
         node.flags.append("--restore-to-revision=%d" % expected(top, "first")["last"])
         node.start()
-        check_restored(node, expected(top, "first"), is_bumped=True)
+        check_restored(node, expected(top, "first"))
 
 
 # ---- standbys ----

@@ -14,10 +14,11 @@ import os
 import pathlib
 import socket
 import tarfile
+from collections.abc import Iterator
 from typing import Any
 
 from cluster import TIMERS_MS
-from node import PATIENCE, Client, Node, defined, free_ports, wait_until
+from node import PATIENCE, Client, Node, defined, error_of, free_ports, wait_until
 from tiers import lock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -137,11 +138,22 @@ def all_keys(client: Client) -> list[list[Any]]:
     return [pair(kv) for kv in client.range(b"\0", b"\0").kvs]
 
 
+def unskipped(client: Client, first: int, last: int) -> Iterator[int]:
+    """The revisions from first to last.  No set deletes a key right after a skip, so the next put shows where one ends."""
+    revision = first
+    while revision <= last:
+        if revision > first and error_of(client.range, b"x", revision=revision):
+            later = client.range(b"\0", b"\0", revision=last, min_mod_revision=revision, keys_only=True).kvs
+            revision = min([kv.mod_revision for kv in later] + [last])
+        yield revision
+        revision += 1
+
+
 def changes(client: Client, first: int, last: int) -> dict[str, list[list[Any]]]:
     """{revision: keys that it changed}; a deleted one has nothing but its name.  With the first revision, all that was there."""
     found: dict[str, list[list[Any]]] = {}
     before: set[bytes] = set()
-    for revision in range(first, last + 1):
+    for revision in unskipped(client, first, last):
         answer = client.range(b"\0", b"\0", revision=revision, min_mod_revision=revision if revision > first else 0)
         there = {kv.key for kv in client.range(b"\0", b"\0", revision=revision, keys_only=True).kvs}
         found[str(revision)] = [pair(kv) for kv in answer.kvs] + [[key.decode("latin-1")] for key in sorted(before - there)]

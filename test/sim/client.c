@@ -310,7 +310,7 @@ client_read_all(Client *client, Member *member)
 	if (client->slot == 0 || snapshot_pin(&client->access, &snapshot) != RUSD_OK)
 		return;
 	for (int64_t revision = snapshot.root.revision; revision >= Max(snapshot.root.compacted, 1);
-		 revision -= SIM_KEYS / 2)
+		 revision = model_last_change(&member->history->model, revision - SIM_KEYS / 2))
 	{
 		for (uint32_t key = 0; key < SIM_KEYS && is_readable; key++)
 			is_readable = check_value(client, member, &snapshot, key, revision);

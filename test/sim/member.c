@@ -382,7 +382,8 @@ start_node(Member *member, char *message, size_t message_size)
 	if (!member->wants_force || world->failed)
 		return RUSD_OK;
 	member->volume.forced_from = member->shm->recovered->log_end;
-	status = node_force_single(member->shm, fs, FORCE_BY_FLAG, &removed, message, message_size);
+	status = node_force_single(member->shm, fs, &member->clock, FORCE_BY_FLAG, &removed, message,
+							   message_size);
 	if (status == RUSD_OK)
 	{
 		member->wants_force = false;

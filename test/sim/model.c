@@ -78,6 +78,16 @@ model_value(const Model *model, uint32_t key, int64_t revision)
 }
 
 int64_t
+model_last_change(const Model *model, int64_t revision)
+{
+	int64_t last = 0;
+
+	for (uint32_t key = 0; key < SIM_KEYS; key++)
+		last = Max(last, model_value(model, key, revision).main);
+	return last;
+}
+
+int64_t
 model_modified(const Model *model, uint32_t key)
 {
 	uint32_t count = model->keys[key].count;
@@ -415,6 +425,15 @@ model_draw_lease(History *history)
 
 /* ---- entries ---- */
 
+/* Only a forcing skips here, because a simulated restore keeps its revision. */
+static void
+skip(Model *model, const EntrySkip *entry)
+{
+	Check(entry->reason == SKIP_FORCED);
+	model->revision =
+		entry->revision > model->revision ? entry->revision : model->revision + 1000000000;
+}
+
 void
 model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *payload,
 			uint32_t length)
@@ -454,6 +473,8 @@ model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *p
 	else if (entry->kind == ENTRY_HISTORY &&
 			 ((const EntryHistory *) (const void *) body)->action == HISTORY_FORK)
 		model->first_size = 0;
+	else if (entry->kind == ENTRY_SKIP)
+		skip(model, (const EntrySkip *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_GRANT)
 		grant_lease(history, index, (const EntryLeaseGrant *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_REVOKE)

@@ -297,6 +297,8 @@ extern uint64_t model_draw_lease(History *history);
 extern ModelVersion model_value(const Model *model, uint32_t key, int64_t revision);
 
 /* The revision of its newest version; 0: it is not there. */
+/* The newest revision up to this one that has a change, or 0. */
+extern int64_t model_last_change(const Model *model, int64_t revision);
 extern int64_t model_modified(const Model *model, uint32_t key);
 
 /* ---- sequences of committed entries: history.c ------------------------------------------------ */

@@ -242,6 +242,15 @@ json_history(const EntryBody *body)
 }
 
 static void
+json_skip(const EntryBody *body)
+{
+	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
+
+	printf(",\"reason\":\"%s\",\"revision\":%" PRId64, skip_reason_name(entry->reason),
+		   entry->revision);
+}
+
+static void
 json_time(const EntryBody *body)
 {
 	printf(",\"wall_ms\":%" PRIu64, ((const EntryTime *) (const void *) body->data)->wall_ms);

@@ -25,6 +25,7 @@ struct Client
 	char *token; /* may be NULL */
 	void *owner;
 	bool has_received;
+	bool wants_whole_history;
 	int64_t keepalive_due; /* when to send a ping, or to give up on the last one */
 	bool is_pinged;        /* nothing has arrived since that ping */
 	int lost;              /* RPC_OK, or the status of all calls; connection.error has its text */
@@ -229,6 +230,12 @@ client_owner(const Client *c)
 }
 
 void
+client_want_whole_history(Client *c)
+{
+	c->wants_whole_history = true;
+}
+
+void
 client_set_token(Client *c, const char *token)
 {
 	free(c->token);
@@ -247,7 +254,7 @@ static Rpc *
 rpc_begin(Client *c, const RpcMethod *method, int64_t timeout_ns)
 {
 	Rpc *rpc = malloc(sizeof(*rpc));
-	NetLinkField fields[4] = {{"user-agent", "rusdctl/" RUSD_VERSION_STRING}};
+	NetLinkField fields[5] = {{"user-agent", "rusdctl/" RUSD_VERSION_STRING}};
 	uint32_t count = 1;
 	char timeout[16];
 
@@ -259,6 +266,8 @@ rpc_begin(Client *c, const RpcMethod *method, int64_t timeout_ns)
 		fields[count++] = (NetLinkField){"grpc-timeout", timeout};
 	if (method->needs_leader)
 		fields[count++] = (NetLinkField){"hasleader", "true"};
+	if (c->wants_whole_history)
+		fields[count++] = (NetLinkField){"rusd-whole-history", "true"};
 	if (c->token != NULL)
 		fields[count++] = (NetLinkField){"token", c->token};
 	*rpc = (Rpc){.client = c,

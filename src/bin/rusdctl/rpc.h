@@ -65,6 +65,8 @@ extern void *client_owner(const Client *client);
  * token is sent.
  */
 extern void client_set_token(Client *client, const char *token);
+/* Later reads and watches go past a revision skip, at which a client with a cache must start over. */
+extern void client_want_whole_history(Client *client);
 
 /*
  * Sends what is ready.  Then waits until the server sends something, one of `others` is ready (see

@@ -10,7 +10,8 @@
 
 /* Covers the timeout of a large upload that hangs, and the pause between backups after a loss. */
 #define SETTLE_S 30000
-#define BUMP INT64_C(1000000000000)
+/* The simulated clock precedes all revisions, so this is how far a restore skips. */
+#define BUMP INT64_C(1000000000)
 
 static const RestoreTarget latest;
 static RestoreTarget last_target;

@@ -578,7 +578,10 @@ a_chosen_directory_stands_for_its_own_history(void **state)
 	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
 	add_backup(25);
 	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "30");
-	assert_int_equal(backup_for((RestoreTarget){.revision = 150}), 5);
+	assert_int_equal(backup_for((RestoreTarget){.revision = 70}), 5);
+	/* The choice has ended, and the rival has an earlier backup [restore-18]. */
+	assert_int_equal(backup_for((RestoreTarget){.revision = 150}), 0);
+	assert_non_null(strstr(archive.message, "is ambiguous"));
 }
 
 static void

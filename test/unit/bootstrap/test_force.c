@@ -95,18 +95,18 @@ one_of_several_is_alone(void **state)
 		/* A learner becomes a voter first, by an entry of its own. */
 		uint64_t entries = 3 + (ids[own] == 9);
 
-		assert_int_equal(
-			node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-			RUSD_OK);
+		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
+										   message, sizeof(message)),
+						 RUSD_OK);
 		assert_int_equal(removed, 3);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
 		assert_true(shm->recovered->hard_state.term > term);
 		/* After a restart nothing has changed.  Using the flag again has no effect. */
 		sim_disk_power_cut(disk);
 		assert_int_equal(node_start(shm, &disk->ops, NULL, message, sizeof(message)), RUSD_OK);
-		assert_int_equal(
-			node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-			RUSD_OK);
+		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
+										   message, sizeof(message)),
+						 RUSD_OK);
 		assert_int_equal(removed, 0);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
 		sim_disk_destroy(disk);
@@ -141,9 +141,9 @@ what_is_not_known_to_be_committed_counts(void **state)
 	shm->recovered->changes[0] = raft_change_of_entry(3, add.payload);
 	shm->recovered->change_count = 1;
 	shm->recovered->hard_state.commit_index = 2;
-	assert_int_equal(
-		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-		RUSD_OK);
+	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
+									   sizeof(message)),
+					 RUSD_OK);
 	assert_int_equal(removed, 2);
 	expect_alone(shm->recovered, 3, 5);
 	assert_int_equal(shm->recovered->last_term, 5);
@@ -175,9 +175,9 @@ a_pending_removal_is_committed(void **state)
 	shm->recovered->changes[0] = raft_change_of_entry(3, removal.payload);
 	shm->recovered->change_count = 1;
 	shm->recovered->hard_state.commit_index = 2;
-	assert_int_equal(
-		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-		RUSD_OK);
+	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
+									   sizeof(message)),
+					 RUSD_OK);
 	assert_int_equal(removed, 1);
 	expect_alone(shm->recovered, 3, 4);
 	sim_disk_destroy(disk);
@@ -194,9 +194,9 @@ who_is_no_member_is_refused(void **state)
 	uint32_t removed;
 
 	(void) state;
-	assert_int_equal(
-		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-		RUSD_INVALID);
+	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
+									   sizeof(message)),
+					 RUSD_INVALID);
 	assert_non_null(strstr(message, "is not among the members"));
 	sim_disk_destroy(disk);
 	shm_destroy(shm);
@@ -218,15 +218,45 @@ a_tagged_log_gets_a_new_history(void **state)
 	atomic_store(&shm->positions->applied_position, shm->recovered->commit_position);
 	assert_true(identity_read(shm, &identity) && identity.is_member);
 	shm->recovered->last_term = term_tagged(BOOTSTRAP_TERM, 7);
-	assert_int_equal(
-		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-		RUSD_OK);
+	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
+									   sizeof(message)),
+					 RUSD_OK);
 	expect_alone(shm->recovered, 3, 4);
 	assert_int_equal(shm->recovered->history_index, 4);
 	assert_true(term_is_tagged(shm->recovered->last_term));
 	assert_int_equal(shm->recovered->hard_state.term, BOOTSTRAP_TERM + 1);
 	assert_false(identity_read(shm, &identity));
 	sim_disk_destroy(disk);
+	shm_destroy(shm);
+}
+
+/* Below level 21, the previous release must still be able to read the log. */
+static void
+only_the_sole_voter_keeps_its_revision(void **state)
+{
+	static const uint64_t ids[] = {3, 5};
+	static const struct
+	{
+		uint64_t learner;
+		uint32_t level;
+		uint64_t entries;
+	} rows[] = {{0, RUSD_LEVEL, 2}, {3, RUSD_LEVEL, 3}, {5, RUSD_LEVEL, 1}, {0, 20, 1}};
+	Shm *shm = make_shm();
+	char message[256] = "";
+	uint32_t removed;
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(rows); i++)
+	{
+		SimDisk *disk = make_member(shm, ids, lengthof(ids), 3, rows[i].learner);
+
+		shm->recovered->directory_version = rows[i].level;
+		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
+										   message, sizeof(message)),
+						 RUSD_OK);
+		expect_alone(shm->recovered, 3, lengthof(ids) + rows[i].entries);
+		sim_disk_destroy(disk);
+	}
 	shm_destroy(shm);
 }
 
@@ -239,6 +269,7 @@ main(void)
 		cmocka_unit_test(a_pending_removal_is_committed),
 		cmocka_unit_test(who_is_no_member_is_refused),
 		cmocka_unit_test(a_tagged_log_gets_a_new_history),
+		cmocka_unit_test(only_the_sole_voter_keeps_its_revision),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -88,9 +88,9 @@ a_forced_member_waits_for_the_fence(void **state)
 	uint32_t removed;
 
 	(void) state;
-	assert_int_equal(
-		node_force_single(shm, &disk->ops, FORCE_BY_FLAG, &removed, message, sizeof(message)),
-		RUSD_OK);
+	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
+									   sizeof(message)),
+					 RUSD_OK);
 	assert_true(fence_delays_serving(shm, 1, &deadline_ns));
 	assert_false(fence_delays_serving(shm, deadline_ns, &deadline_ns));
 	power_cycle();

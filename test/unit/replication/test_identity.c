@@ -142,6 +142,28 @@ a_restored_cluster_gets_its_id_before_any_write(void **state)
 	end_net(net);
 }
 
+/* [consensus-32] The leader's applier is slow to open the store, and a follower forwards a write. */
+static void
+a_restored_cluster_skips_before_any_write(void **state)
+{
+	for (int is_forwarded = 0; is_forwarded < 2; is_forwarded++)
+	{
+		Net *net = begin_ready();
+		Node *node = leader(net);
+		Backend backend = begin_backend(is_forwarded ? follower(net) : node);
+
+		atomic_store(&node->shm->root->level, 0);
+		(void) propose(&backend, 10);
+		ticks(net, 2);
+		atomic_store(&node->shm->root->skip_due_above, 7);
+		atomic_store(&node->shm->root->level, RUSD_LEVEL);
+		ticks(net, 3);
+		assert_in_range(applied_at(node, ENTRY_SKIP), 1, applied_at(node, ENTRY_PUT));
+		end_net(net);
+	}
+	(void) state;
+}
+
 /* The next leader may draw another id. */
 static void
 an_uncommitted_id_does_not_count(void **state)
@@ -170,6 +192,7 @@ main(void)
 		cmocka_unit_test(the_id_waits_until_all_members_have_tags),
 		cmocka_unit_test(the_id_waits_for_the_disk_of_the_leader),
 		cmocka_unit_test(a_restored_cluster_gets_its_id_before_any_write),
+		cmocka_unit_test(a_restored_cluster_skips_before_any_write),
 		cmocka_unit_test(an_uncommitted_id_does_not_count),
 	};
 

@@ -10,6 +10,7 @@
 #include "base/ipc/leases.h"
 #include "storage/store/auth.h"
 #include "storage/store/lease.h"
+#include "storage/store/skip.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/store_fixture.h"
@@ -354,6 +355,27 @@ then_it_serves(void **state)
 	fixture_destroy(fixture);
 }
 
+/* A standby has its source's revisions until then, whatever it has been through. */
+static void
+a_promotion_with_a_number_skips(void **state)
+{
+	(void) state;
+	for (uint64_t number = 0; number <= 5000; number += 5000)
+	{
+		Fixture *fixture = following();
+		EntrySkip forced = {.revision = 900, .reason = SKIP_FORCED};
+
+		assert_int_equal(take(fixture, FOLLOW_VERSIONS, 30).status, RUSD_OK);
+		assert_int_equal(take(fixture, FOLLOW_USERS, 1).status, RUSD_OK);
+		assert_int_equal(store_import_skip(fixture->store, (SkipRecord){.due_above = 30}), RUSD_OK);
+		assert_int_equal(fixture_entry(fixture, ENTRY_SKIP, &forced, sizeof(forced)).revision, 30);
+		assert_int_equal(take_of(fixture, 0, FOLLOW_END, number, false).revision, Max(number, 30));
+		assert_int_equal(skip_floor(fixture->shm), number);
+		assert_int_equal(skip_due_above(fixture->shm), 0);
+		fixture_destroy(fixture);
+	}
+}
+
 static void
 broken_entries_are_refused(void **state)
 {
@@ -391,6 +413,7 @@ main(void)
 		cmocka_unit_test(users_come_as_they_are),
 		cmocka_unit_test(only_useless_permissions_are_left_out),
 		cmocka_unit_test(then_it_serves),
+		cmocka_unit_test(a_promotion_with_a_number_skips),
 		cmocka_unit_test(broken_entries_are_refused),
 	};
 

@@ -144,11 +144,54 @@ kinds_have_their_level(void **state)
 	assert_int_equal(entry_level(ENTRY_KIND_END), UINT32_MAX);
 }
 
+static int64_t
+skip_by(Fixture *fixture, int64_t clock, SkipReason reason)
+{
+	EntrySkip entry = {.revision = clock, .reason = reason};
+
+	return fixture_entry(fixture, ENTRY_SKIP, &entry, sizeof(entry)).revision;
+}
+
+/* [store-18] */
+static void
+a_skip_keeps_the_history(void **state)
+{
+	static const int64_t readable[] = {1, 2, 3, 5000, 5001, 1000005001};
+	static const int64_t skipped[] = {4, 4999, 5002, 1000005000};
+	Fixture *fixture = fixture_create(1000, -1);
+	Snapshot snapshot;
+
+	(void) state;
+	(void) numbered_put(fixture, 1, 5);
+	(void) numbered_put(fixture, 1, 5);
+	assert_int_equal(skip_by(fixture, 4000, SKIP_RESTORED), 3);
+	assert_int_equal(store_import_skip(fixture->store, (SkipRecord){.due_above = 3}), RUSD_OK);
+	assert_int_equal(skip_by(fixture, 5000, SKIP_RESTORED), 5000);
+	assert_int_equal(skip_by(fixture, 6000, SKIP_RESTORED), 5000);
+	assert_int_equal(fixture->store->auth.revision, 5000);
+	(void) numbered_put(fixture, 1, 5);
+	/* The clock is behind. */
+	assert_int_equal(skip_by(fixture, 5001, SKIP_FORCED), 1000005001);
+	(void) store_publish(fixture->store);
+	atomic_store(&fixture->shm->root->watch_floor, 0);
+	fixture_restart(fixture);
+	assert_int_equal(skip_floor(fixture->shm), 1000005001);
+	snapshot = fixture_snapshot(fixture);
+	assert_int_equal(snapshot.root.compacted, -1);
+	for (size_t i = 0; i < lengthof(readable); i++)
+		assert_int_equal(skip_check_read(&snapshot, readable[i]), RUSD_OK);
+	for (size_t i = 0; i < lengthof(skipped); i++)
+		assert_int_equal(skip_check_read(&snapshot, skipped[i]), RUSD_COMPACTED);
+	snapshot_unpin(&snapshot);
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_never_falls),
+		cmocka_unit_test(a_skip_keeps_the_history),
 		cmocka_unit_test(others_learn_it_with_the_next_root),
 		cmocka_unit_test(times_go_with_their_revisions),
 		cmocka_unit_test(history_entries_set_the_identity),

@@ -215,6 +215,7 @@ grpc_call(Rpc *rpc, NetCall *net)
 	call->bad_version =
 		net->client_api_version.data != NULL &&
 		!utf8_is_valid(net->client_api_version.data, net->client_api_version.length);
+	call->ignores_floor = net->whole_history.length > 0;
 	call->needs_leader = net->hasleader.length == 4 && memcmp(net->hasleader.data, "true", 4) == 0;
 	call->step = grpc_begin_unary;
 	if (unlikely(trace_ring != NULL))

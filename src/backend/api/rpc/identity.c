@@ -11,6 +11,7 @@
 #include "api/rpc/rpc.h"
 #include "base/port/crc32c.h"
 #include "base/port/fault.h"
+#include "storage/store/skip.h"
 
 /*
  * Runs in backends.  The letters of a token are secret.  They are only in the request that brings
@@ -194,8 +195,13 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 
 	if (status != RUSD_OK)
 		return status;
-	/* Without a credential, any change may have been that of the password. */
-	identity->is_old = claims.credential == 0 && claims.revision < state->source_revision;
+	/*
+	 * Without a credential, any change may have been that of the password.  A token from before a
+	 * skip may have been issued, or withdrawn, by a lost history.
+	 */
+	identity->is_old =
+		claims.revision < state->source_revision &&
+		(claims.credential == 0 || claims.revision < (uint64_t) skip_floor(rpc->shm));
 	identity->expires = claims.expires;
 	status = look_again(rpc, identity, NULL);
 	if (status != RUSD_OK)

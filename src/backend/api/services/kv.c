@@ -11,6 +11,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
+#include "storage/store/skip.h"
 
 /* ==== what Range and RangeStream have in common ==== */
 
@@ -67,6 +68,8 @@ read_keys(RpcCall *call, Status status, BeginAnswer *begin)
 		status = snapshot_for_read(call, range->serializable, &shared);
 	if (status == RUSD_OK)
 		status = store_check_revision(&shared->snapshot.root, range->revision);
+	if (status == RUSD_OK && !call->ignores_floor)
+		status = skip_check_read(&shared->snapshot, range->revision);
 	if (status == RUSD_OK)
 		status =
 			begin(call, shared,

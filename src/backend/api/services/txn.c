@@ -13,6 +13,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
+#include "storage/store/skip.h"
 
 #define CASE(name) ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_##name
 
@@ -435,6 +436,8 @@ check_revisions(const Walk *walk)
 		/* In a transaction a negative revision does not mean the newest one, as it does elsewhere. */
 		status = revision != 0 && revision < root->compacted ? RUSD_COMPACTED
 															 : store_check_revision(root, revision);
+		if (status == RUSD_OK)
+			status = skip_check_read(walk->snapshot, revision);
 	}
 	return status;
 }

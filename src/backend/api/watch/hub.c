@@ -844,6 +844,8 @@ watch_hub_release(Watch *watch)
 		watch_is_concerned(watch, 0);
 	else if (start > hub->seen)
 		watch_to_place(watch, WATCH_WAITING);
+	else if (start > 0 && start < watch_floor(watch))
+		watch_is_concerned(watch, 0); /* as below */
 	else if (!watch->is_catching_up)
 		watch_is_concerned(watch, start);
 	else if (catch_up_needs_admission(watch))

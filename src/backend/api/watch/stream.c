@@ -644,9 +644,12 @@ next_events(WatchStream *stream, const Output *out)
 		/* Cancel a watch that needs a revision which was compacted (WATCH-30). */
 		if (status == RUSD_OK && watch->position < changes_begin(&shared->snapshot))
 		{
+			const int64_t compacted = shared->snapshot.root.compacted;
 			const Head head = {.id = watch->wish.id,
 							   .canceled = true,
-							   .compacted = shared->snapshot.root.compacted};
+							   .compacted = watch_floor(watch) > 0
+												? Max(compacted, watch_floor(watch))
+												: compacted};
 
 			status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
 			if (status == RUSD_OK)

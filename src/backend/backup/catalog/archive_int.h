@@ -9,6 +9,7 @@
 
 #include "backup/catalog/archive.h"
 #include "base/format/entry.h"
+#include "base/format/follow.h"
 #include "base/utils/advice.h"
 
 /* A target time may lack the writes of so long before it. */
@@ -53,6 +54,17 @@ record_is_write(const WalRecordHeader *record)
 					1u << ENTRY_FULL | 1u << ENTRY_HISTORY;
 
 	return record->kind >= 32 || (idle >> record->kind & 1) == 0;
+}
+
+static inline bool
+record_may_skip(const WalRecordHeader *record)
+{
+	const EntryFollow *follow =
+		(const void *) ((const uint8_t *) (record + 1) + sizeof(EntryHeader));
+
+	return record->kind == ENTRY_SKIP || (record->kind == ENTRY_FOLLOW &&
+										  record->length >= sizeof(EntryHeader) + sizeof(*follow) &&
+										  follow->action == FOLLOW_END);
 }
 
 /* So many of the last files are tried to find the revision or term at which a history ends. */

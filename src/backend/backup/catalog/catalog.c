@@ -328,10 +328,7 @@ catalog_restores(const Catalog *catalog, uint32_t sequence, const char *target)
 		if (!catalog_parse_restore(catalog->markers[i].name, &marker) ||
 			marker.token != catalog->token)
 			continue;
-		if (marker.sequence + 1 == sequence && strcmp(marker.target, TARGET_STANDBY) == 0)
-			restores.standby_bump = Max(restores.standby_bump, marker.revision);
-		else
-			restores.revision = Max(restores.revision, marker.revision);
+		restores.revision = Max(restores.revision, marker.revision);
 		restores.is_target_used |= marker.sequence < sequence && strcmp(marker.target, target) == 0;
 		restores.has_later_start |= marker.sequence >= sequence;
 		restores.stored_ns = Max(restores.stored_ns, catalog->markers[i].stored_ns);

@@ -113,6 +113,8 @@ directory_revision_at(Catalog *catalog, const CatalogHistory *history, LogPositi
 				is_done = true;
 				break;
 			}
+			/* A later point says nothing about the position if a skip may lie in between. */
+			is_done = index > at.index && record_may_skip(record);
 			writes += index > at.index && record_is_write(record);
 			if (point == NULL)
 				continue;

@@ -67,20 +67,6 @@ find_writer(Catalog *catalog, uint64_t id, int64_t revision, CatalogHistory *wan
 	return id;
 }
 
-/* An entry adds at most one revision, so a history below that bound was bumped over the target. */
-static bool
-may_have_reached(Catalog *catalog, const CatalogHistory *history, int64_t revision)
-{
-	Archive reader = {.catalog = catalog};
-
-	if (archive_enter(&reader, history->name) == RUSD_OK)
-		(void) archive_read_end(&reader);
-	archive_close(&reader);
-	return reader.highest_revision == 0 ||
-		   (revision <= reader.highest_revision &&
-			revision >= reader.highest_revision - (int64_t) history->end.index);
-}
-
 bool
 revision_has_backup(Catalog *catalog, const CatalogHistory *history, int64_t revision)
 {
@@ -93,6 +79,24 @@ revision_has_backup(Catalog *catalog, const CatalogHistory *history, int64_t rev
 						 archive_peek_revision(&reader, &reader.listed.files[i]) <= revision;
 	archive_close(&reader);
 	return has_backup;
+}
+
+/*
+ * A write adds one revision, so a target below that bound precedes a skip.  The history has then
+ * reached it only if it has an earlier backup, as a promoted standby does.
+ */
+static bool
+may_have_reached(Catalog *catalog, const CatalogHistory *history, int64_t revision)
+{
+	Archive reader = {.catalog = catalog};
+
+	if (archive_enter(&reader, history->name) == RUSD_OK)
+		(void) archive_read_end(&reader);
+	archive_close(&reader);
+	return reader.highest_revision == 0 ||
+		   (revision <= reader.highest_revision &&
+			(revision >= reader.highest_revision - (int64_t) history->end.index ||
+			 revision_has_backup(catalog, history, revision)));
 }
 
 static bool

@@ -375,10 +375,10 @@ open_source(const RestoreSource *source, RestorePlan *plan)
 }
 
 bool
-restore_directory(const RestoreSource *source, uint64_t bump)
+restore_directory(const RestoreSource *source, uint64_t bump, bool skips)
 {
 	BoltFile file;
-	RestorePlan plan = {.file = &file, .bump = bump};
+	RestorePlan plan = {.file = &file, .bump = bump, .skips = skips};
 	char path[PATH_MAX + PART_NAME_BYTES];
 
 	if (!open_source(source, &plan))

@@ -30,6 +30,7 @@
 #include "storage/store/import.h"
 #include "storage/store/range.h"
 #include "storage/store/restored.h"
+#include "storage/store/skip.h"
 
 /* ==== memory and store ==== */
 
@@ -550,6 +551,25 @@ restore_add_budget(Restore *restore, Bytes key, Bytes entry)
 	return status == RUSD_OK ? verdict : status;
 }
 
+/* Clients of a history that was lost before the backup may still return. */
+static Status
+restore_watch_floor(Restore *restore)
+{
+	SkipRecord record;
+	Bytes value;
+	Status status =
+		bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value);
+
+	if (status != RUSD_OK)
+		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+	if (value.length == sizeof(record))
+		memcpy(&record, value.data, sizeof(record));
+	if (value.length != sizeof(record) || record.floor < 0 || record.due_above < 0 ||
+		record.floor > store_root(restore->store)->revision || record.due_above == INT64_MAX)
+		return restore_fail(restore, RUSD_DAMAGED, "the record of the revision skip is corrupt");
+	return store_import_skip(restore->store, record);
+}
+
 /* Puts all of the file into the store, except the members. */
 static Status
 restore_file(Restore *restore)
@@ -558,6 +578,8 @@ restore_file(Restore *restore)
 
 	if (status == RUSD_OK)
 		status = restore_keys(restore);
+	if (status == RUSD_OK)
+		status = restore_watch_floor(restore);
 	if (status == RUSD_OK)
 		status = restore_users(restore);
 	if (status == RUSD_OK)
@@ -570,31 +592,6 @@ restore_file(Restore *restore)
 	else if (status == RUSD_OK)
 		status = inherit_authentication(restore);
 	return status;
-}
-
-/* [restore-15] */
-static Status
-restore_defer_bump(Restore *restore)
-{
-	const RestorePlan *plan = restore->plan;
-	const int64_t bump = (int64_t) RESTORE_BUMP;
-	/* Members that are restored one by one must agree, even if the archive grows meanwhile. */
-	int64_t from =
-		plan->automatic != NULL ? plan->bump_from : plan->archive->highest_revision / bump * bump;
-	int64_t revision;
-	Snapshot snapshot;
-	Status status;
-
-	store_import_snapshot(restore->store, &snapshot);
-	status = store_read_standby_bump(&snapshot, &revision);
-	if (status != RUSD_OK)
-		return status;
-	revision = Max(revision, Max(snapshot.root.revision, from));
-	if (revision > INT64_MAX / 2 - bump)
-		return restore_fail(restore, RUSD_INVALID, "the revision bump is too large");
-	if (plan->standby_bump != NULL)
-		*plan->standby_bump = revision + bump;
-	return store_import_standby_bump(restore->store, revision + bump);
 }
 
 /* Puts the file or the feed into the store, and applies the entries after it. */
@@ -614,11 +611,8 @@ restore_content(Restore *restore)
 		status = store_forget_full(restore->store);
 	if (status != RUSD_OK)
 		return status;
-	if (plan->archive != NULL && (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0 &&
-		(plan->automatic != NULL || plan->bump == 0))
-		return restore_defer_bump(restore);
 	/* Raise the revision by --bump-revision, and compact everything before it (BOOT-39). */
-	revision = Max(store_root(restore->store)->revision, plan->bump_from);
+	revision = Max(store_root(restore->store)->revision, plan->issued);
 	if (restore->plan->bump == 0)
 		return RUSD_OK;
 	/* All later writes need revisions, too. */
@@ -755,6 +749,37 @@ restore_set_origin(Restore *restore)
 						 NULL, 0, &verdict);
 }
 
+/* [restore-8] The first leader chooses the revision, so that all members are restored alike. */
+static Status
+restore_require_skip(Restore *restore, int64_t issued)
+{
+	Snapshot snapshot;
+	SkipRecord record;
+	Status status;
+
+	if (!restore->plan->skips)
+		return RUSD_OK;
+	store_import_snapshot(restore->store, &snapshot);
+	status = store_read_skip(&snapshot, &record);
+	record.due_above = Max(record.due_above, Max(snapshot.root.revision, issued));
+	return status == RUSD_OK ? store_import_skip(restore->store, record) : status;
+}
+
+/*
+ * The archive may grow between the restores of two members, so its end is no part of the origin.
+ * The skip erases that difference.  A standby would keep it until its promotion [restore-15].
+ */
+static int64_t
+restore_highest_issued(const Restore *restore)
+{
+	const RestorePlan *plan = restore->plan;
+	bool is_standby = (store_root(restore->store)->alarms & ROOT_FOLLOWS) != 0;
+
+	if (plan->archive == NULL || is_standby)
+		return plan->issued;
+	return Max(plan->issued, plan->archive->highest_revision);
+}
+
 /*
  * Finishes pending compactions and defragments, so that the member starts at its real size.  Even a
  * few uncompacted keys can have split most of the full leaves.
@@ -820,7 +845,11 @@ restore_fill(Restore *restore, Shm *shm)
 	if (status == RUSD_OK)
 		status = restore_pack(restore->store);
 	if (status == RUSD_OK)
+		status = restore_require_skip(restore, 0);
+	if (status == RUSD_OK)
 		status = restore_set_origin(restore);
+	if (status == RUSD_OK)
+		status = restore_require_skip(restore, restore_highest_issued(restore));
 	if (status == RUSD_OK)
 		(void) store_publish(restore->store);
 	return status;

@@ -15,6 +15,7 @@
 #include "salvage_int.h"
 #include "storage/store/auth.h"
 #include "storage/store/range.h"
+#include "storage/store/skip.h"
 
 #define SOURCES_MAX (2 * DIRECTORIES_MAX)
 #define PROGRESS_VERSIONS 4096
@@ -53,7 +54,7 @@ typedef struct SystemTable
 
 /* The tables that a backup or the replay needs.  The first AUTH_TABLES are useful only together. */
 static const SystemTable tables[] = {
-	{"auth", "auth/", BY_AUTH, "the authentication state"},
+	{"auth", "auth/", BY_AUTH | KIND_BIT(ENTRY_SKIP), "the authentication state"},
 	{"role/", "role0", BY_AUTH, "roles"},
 	{"user-number/", "user0", BY_AUTH, "users"},
 	{"budget-user/", "budget-user0", BY_AUTH | KIND_BIT(ENTRY_BUDGET), "budgets of users"},
@@ -64,12 +65,14 @@ static const SystemTable tables[] = {
 	{"lease/", "lease0",
 	 KIND_BIT(ENTRY_LEASE_GRANT) | KIND_BIT(ENTRY_LEASE_REVOKE) | KIND_BIT(ENTRY_LEASE_REMAINING) |
 		 KIND_BIT(ENTRY_FOLLOW) | KIND_AUTHORIZED_PUT,
-	 "leases"}};
+	 "leases"},
+	{"skip", "skip/", KIND_BIT(ENTRY_SKIP) | KIND_BIT(ENTRY_FOLLOW), "the revision skip"}};
 
 #define AUTH_TABLES 3
 #define TABLE_USER_BUDGETS 3
 #define TABLE_FOLLOW 6
 #define TABLE_LEASES 7
+#define TABLE_SKIP 8
 
 typedef struct MergeState
 {
@@ -413,6 +416,7 @@ static uint32_t
 check_tables(MergeState *merger)
 {
 	bool follows = (root_of(merger->merge->base)->alarms & ROOT_FOLLOWS) != 0;
+	bool has_skipped = merger->revision > SKIP_WITHOUT_CLOCK;
 	uint32_t lost = 0;
 
 	for (uint32_t i = 0; i < lengthof(tables); i++)
@@ -421,7 +425,7 @@ check_tables(MergeState *merger)
 		TreeKey to = name_key(tables[i].to);
 		char what[80];
 
-		if ((i == TABLE_FOLLOW && !follows) ||
+		if ((i == TABLE_FOLLOW && !follows) || (i == TABLE_SKIP && !has_skipped) ||
 			is_covered(merger, TREE_SYSTEM, from, to, tables[i].changed_by))
 			continue;
 		lost |= 1u << i;

@@ -516,8 +516,8 @@ attempt(Salvage *salvage, Base *base, bool accepts_gaps)
 	prepare_attempt(salvage, base, accepts_gaps);
 	/* [salvage-6] Clients may have seen the revision of any checkpoint. */
 	for (uint32_t i = 0; i < salvage->source_count && salvage->is_lossy; i++)
-		plan.bump = Max(plan.bump, (uint64_t) salvage->sources[i]->control.root.revision);
-	plan.bump += salvage->is_lossy ? REVISION_BUMP : 0;
+		plan.issued = Max(plan.issued, salvage->sources[i]->control.root.revision);
+	plan.bump = salvage->is_lossy ? REVISION_BUMP : 0;
 	if (status == RUSD_OK)
 		status = restore_backup(
 			&plan, !salvage->is_lossy || salvage->plan->accepts_loss ? salvage->plan->output : NULL,

@@ -177,6 +177,8 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 					 .entries = entries,
 					 .entry_count = etcd->members.count},
 		.segment_bytes = sizing_segment_bytes(),
+		/* etcdutl snapshot restore writes term 1, and etcd's first election ends it. */
+		.skips = etcd->last_term == 1,
 		.log_path = paths->wal,
 		.log_end = etcd->last_index,
 		.log_committed = etcd->last_index,

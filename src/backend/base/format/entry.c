@@ -300,6 +300,33 @@ describe_history(Line *line, const EntryBody *body)
 	line_add(line, " %s %" PRIx64, history_action_name(entry->action), entry->value);
 }
 
+/* ---- skip ---- */
+
+const char *
+skip_reason_name(uint32_t reason)
+{
+	static const char *const names[] = {[SKIP_RESTORED] = "restored", [SKIP_FORCED] = "forced"};
+
+	return reason < lengthof(names) ? names[reason] : NULL;
+}
+
+static bool
+check_skip(const EntryBody *body)
+{
+	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
+
+	return body->length == sizeof(*entry) && entry->revision > 0 && entry->revision < INT64_MAX &&
+		   skip_reason_name(entry->reason) != NULL;
+}
+
+static void
+describe_skip(Line *line, const EntryBody *body)
+{
+	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
+
+	line_add(line, " %s revision=%" PRId64, skip_reason_name(entry->reason), entry->revision);
+}
+
 /* ---- point ---- */
 
 static void

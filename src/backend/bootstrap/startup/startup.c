@@ -355,8 +355,9 @@ force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t mes
 	/* Some single members always have the flag, which then changes nothing. */
 	if (!is_stale && found->configuration.member_count + found->change_count > 1)
 		compare_with_archive(shm, archived_end);
-	status = node_force_single(shm, my_fs, is_stale ? FORCE_BY_STALE_FLAG : FORCE_BY_FLAG, &removed,
-							   message, message_size);
+	status =
+		node_force_single(shm, my_fs, &clock_os, is_stale ? FORCE_BY_STALE_FLAG : FORCE_BY_FLAG,
+						  &removed, message, message_size);
 	if (status == RUSD_OK && removed > 0)
 		log_warn("forced a new single-member cluster: remove --force-new-cluster before the next "
 				 "startup",
@@ -376,7 +377,7 @@ apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_
 	char outcome[FORCE_OUTCOME_BYTES], warning[START_TEXT_BYTES] = "";
 	uint32_t removed;
 	Status status =
-		node_force_single(shm, my_fs, FORCE_BY_REQUEST, &removed, message, message_size);
+		node_force_single(shm, my_fs, &clock_os, FORCE_BY_REQUEST, &removed, message, message_size);
 
 	if (is_uncompared)
 		start_explain(REASON_FORCE_UNCOMPARED, "", "", "", warning);

@@ -28,6 +28,7 @@
 #include "storage/store/history.h"
 #include "storage/store/lease.h"
 #include "storage/store/restored.h"
+#include "storage/store/skip.h"
 #include "storage/store/system.h"
 #include "storage/wal/recovery.h"
 
@@ -492,6 +493,18 @@ list_standby(const ListBuilder *lists)
 }
 
 static Status
+list_skip(const ListBuilder *lists)
+{
+	SkipRecord record;
+	Status status = store_read_skip(lists->snapshot, &record);
+
+	if (status != RUSD_OK || (record.floor == 0 && record.due_above == 0))
+		return status;
+	return add_copy(lists, SCHEMA_META, SCHEMA_META_SKIP,
+					(Bytes){(const uint8_t *) &record, sizeof(record)});
+}
+
+static Status
 list_restrictions(const ListBuilder *lists)
 {
 	Bytes record;
@@ -557,8 +570,8 @@ static Status
 build_small_buckets(const Snapshot *snapshot, Arena *arena, ExportList lists[SCHEMA_BUCKETS])
 {
 	static Status (*const builders[])(const ListBuilder *lists) = {
-		list_members, list_alarms,  list_authentication, list_versions,    list_positions,
-		list_budgets, list_witness, list_standby,        list_restrictions};
+		list_members, list_alarms,  list_authentication, list_versions,     list_positions,
+		list_budgets, list_witness, list_standby,        list_restrictions, list_skip};
 	ListBuilder all = {.snapshot = snapshot, .arena = arena, .lists = lists};
 	Status status = RUSD_OK;
 
@@ -641,18 +654,20 @@ is_compacting(const Export *export)
 }
 
 /*
- * etcd derives its revision only from records and finished compactions.  After a restore with
- * --bump-revision, an unfinished compaction may have the highest revision.  So the export ends with
- * an empty record at that revision, as etcdutl's does.
+ * etcd derives its revision only from records and finished compactions.  After a skip, or a restore
+ * with --bump-revision, the highest revision has no change.  So the export ends with an empty record
+ * at that revision, as etcdutl's does.
  */
 static Status
 next_key(Export *export, BoltPair *pair)
 {
 	Status status = export->emitted_marker ? RUSD_END : next_version(export, pair);
-	SchemaRevision revision = {.main = (uint64_t) export->snapshot->root.compacted};
+	const RootState *root = &export->snapshot->root;
+	SchemaRevision revision = {.main = (uint64_t) root->revision};
 
-	if (status != RUSD_END || export->emitted_marker || !is_compacting(export) ||
-		export->newest >= export->snapshot->root.compacted)
+	if (status != RUSD_END || export->emitted_marker ||
+		(root->revision == 1 && root->compacted < 1) || export->newest >= root->revision ||
+		(root->compacted == root->revision && !is_compacting(export)))
 		return status;
 	export->emitted_marker = true;
 	*pair = (BoltPair){.key = {export->revision, schema_put_revision(export->revision, &revision)}};

@@ -35,6 +35,7 @@ static const HeaderName header_names[] = {
 	KEPT("authorization", authorization),
 	KEPT("token", call.token),
 	KEPT("hasleader", call.hasleader),
+	KEPT("rusd-whole-history", call.whole_history),
 	KEPT("client-api-version", call.client_api_version),
 	KEPT("user-agent", call.user_agent),
 	KEPT("traceparent", call.traceparent),

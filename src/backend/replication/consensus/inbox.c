@@ -259,7 +259,7 @@ inbox_drain(Consensus *c, bool spares_log)
 			append_finish(c);
 			outbox_release(c, c->append.wal.position);
 		}
-		if (!peers->receive(peers, appends && !spares_log, message))
+		if (!peers->receive(peers, appends && !spares_log && !history_awaits_skip(c), message))
 			break;
 		if (peer_message_check(message, c->raft.member_id) != RUSD_OK)
 			drop(c, message, "malformed message");

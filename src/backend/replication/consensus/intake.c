@@ -534,7 +534,7 @@ intake_can_go_on(const Consensus *c)
 {
 	return has_leader(c) && !append_is_full(c) && c->forward.full_turn != c->turn &&
 		   !c->intake.collect_short && !c->intake.held && intake_has_more(c) &&
-		   !shm_store_is_missing(c->shm);
+		   !shm_store_is_missing(c->shm) && !history_awaits_skip(c);
 }
 
 /* If memory is short, refuses proposals whose next piece has not come for an election timeout. */

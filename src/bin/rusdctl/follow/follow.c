@@ -212,6 +212,9 @@ forward_events(const Etcdserverpb__WatchResponse *response)
 		target_add_version(&version, kv->key.data, kv->value.data);
 	}
 	target.queued_revision = Max(target.queued_revision, state.main);
+	if (source.has_exact_progress && response->n_events == 0 && !response->created &&
+		!response->canceled && response->header != NULL)
+		target.queued_revision = Max(target.queued_revision, response->header->revision);
 }
 
 static void
@@ -251,6 +254,8 @@ replicate_step(void)
 		return;
 	/* Flush even without changes: the response shows whether the new cluster was promoted. */
 	target_flush();
+	if (!was_pending)
+		source_ask_progress();
 	set_timer(NS_PER_S);
 }
 

@@ -33,6 +33,7 @@ typedef struct Source
 	/* The verified history had this auth revision at the store revision `seen_auth_at`. */
 	uint64_t seen_auth_revision;
 	int64_t seen_auth_at;
+	bool has_exact_progress; /* an older etcd may notify of progress before the events */
 } Source;
 
 extern Source source;
@@ -67,6 +68,8 @@ extern bool source_wants_credentials(void);
 extern void source_check_header(const Etcdserverpb__ResponseHeader *header);
 /* Opens source.watch for all keys. */
 extern void source_watch(int64_t revision);
+/* Requests a progress notification if the watch is behind source.revision. */
+extern void source_ask_progress(void);
 
 /* The next five return NULL or false if the connection is closed, or if they fail and close it. */
 

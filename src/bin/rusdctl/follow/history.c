@@ -20,6 +20,7 @@
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "follow.h"
+#include "storage/store/skip.h"
 
 /* ==== the summary of a snapshot ==== */
 
@@ -46,6 +47,8 @@ typedef struct Summary
 	int64_t revision;
 	int64_t compacted;
 	uint64_t auth_revision;
+	bool has_auth;
+	SkipRecord skip;
 	Fingerprints versions; /* in the order of revisions */
 	Fingerprints users;    /* each user, role, grant and permission */
 } Summary;
@@ -178,6 +181,22 @@ summarize_bucket(Summary *summary, BoltFile *file, SchemaBucket bucket,
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
+static Status
+summarize_settings(Summary *summary, BoltFile *file)
+{
+	Bytes value;
+	Status status = bolt_find(file, schema_bucket_names[SCHEMA_AUTH], SCHEMA_AUTH_ENABLED, &value);
+
+	summary->has_auth = status == RUSD_OK && value.length == 1 && value.data[0] == 1;
+	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
+		status = bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value);
+	if (status == RUSD_OK && value.length != sizeof(summary->skip))
+		return RUSD_DAMAGED;
+	if (status == RUSD_OK)
+		memcpy(&summary->skip, value.data, sizeof(summary->skip));
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
+}
+
 /* Reads the snapshot in `path`, and deletes the file. */
 static Summary
 summarize(const char *path)
@@ -191,6 +210,8 @@ summarize(const char *path)
 	status = follow_file_compaction(&file, &summary.compacted);
 	if (status == RUSD_OK)
 		status = follow_file_auth_revision(&file, &summary.auth_revision);
+	if (status == RUSD_OK)
+		status = summarize_settings(&summary, &file);
 	if (status == RUSD_OK)
 		status = summarize_bucket(&summary, &file, SCHEMA_KEY, summarize_version);
 	if (status == RUSD_OK)
@@ -297,10 +318,16 @@ compare_snapshots(const char *path, CopiedUsers users)
 	has_same_users = target_begin().revision == users.revision;
 	if (has_same_users && !target.is_promoted && source_save(path))
 	{
+		bool has_skipped;
+
 		old = summarize(path);
+		/* A skip raises the auth revision, but its users are no newer for that. */
+		has_skipped = users.revision > 1 && (uint64_t) old.skip.floor > users.revision;
 		if (old.compacted <= new.revision)
 			complete_revision = compare_keys(&old, &new);
-		if (old.auth_revision == users.revision &&
+		if (has_skipped && users.is_enabled && !old.has_auth)
+			source_refuse("has gone backwards, to before authentication was enabled");
+		if ((old.auth_revision == users.revision || has_skipped) &&
 			digest_at(&old.users, 0, &(size_t){0}) != digest_at(&new.users, 0, &(size_t){0}))
 			source_refuse(ctl_printf("has another history: its users and roles differ at auth "
 									 "revision %" PRIu64,
@@ -327,9 +354,12 @@ hashes_agree(int64_t revision)
 static bool
 must_compare_users(CopiedUsers users, const Etcdserverpb__AuthStatusResponse *old, int64_t revision)
 {
-	/* Auth revision 1 has no users.  Newer users are copied again as a whole. */
-	if (users.revision <= 1 || old->authrevision != users.revision)
+	/* Auth revision 1 has no users. */
+	if (users.revision <= 1)
 		return false;
+	/* Newer users are copied again as a whole, unless a skip may be what makes them look newer. */
+	if (old->authrevision != users.revision)
+		return old->authrevision > SKIP_WITHOUT_CLOCK;
 	/* A history that has a later change of keys also has the users that were seen before it. */
 	return source.seen_auth_revision != users.revision || source.seen_auth_at >= revision;
 }

@@ -168,6 +168,8 @@ source_connect(const char *endpoint, bool *may_retry)
 	*may_retry |= source.client != NULL || why.is_absent;
 	if (source.client == NULL)
 		source_drop(why);
+	else
+		client_want_whole_history(source.client); /* each connection's history is verified */
 	return source.client != NULL;
 }
 
@@ -314,8 +316,12 @@ source_watch(int64_t revision)
 {
 	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
 	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__StatusRequest ask = ETCDSERVERPB__STATUS_REQUEST__INIT;
+	const Etcdserverpb__StatusResponse *status;
 
 	Check(source.client != NULL && source.watch == NULL);
+	status = ctl_try(source.client, &status_method, &ask.base, &(CtlError){0});
+	source.has_exact_progress = status != NULL && strverscmp(status->version, "3.6.0") >= 0;
 	create.key = create.range_end = (ProtobufCBinaryData){sizeof(zero_key), zero_key};
 	create.start_revision = revision;
 	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
@@ -323,6 +329,21 @@ source_watch(int64_t revision)
 	source.watch = rpc_open(source.client, &watch_method);
 	if (source.watch == NULL)
 		ctl_fail(EXIT_ERROR, "out of memory");
+	rpc_send(source.watch, &request.base);
+}
+
+/* No event shows that the watch has passed a skip. */
+void
+source_ask_progress(void)
+{
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+
+	if (source.client == NULL || !source.has_exact_progress ||
+		source.revision <= target.queued_revision)
+		return;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+	request.progress_request = &progress;
 	rpc_send(source.watch, &request.base);
 }
 

@@ -133,6 +133,7 @@ live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, 
 			member->client = ctl_open(ctl.endpoints[live->current], &error);
 		if (member->client != NULL)
 		{
+			client_want_whole_history(member->client);
 			*reply = ctl_try(member->client, method, request, &error);
 			if (*reply != NULL)
 				return RPC_OK;

@@ -37,6 +37,7 @@
 #include "base/ipc/interest.h"
 #include "base/ipc/rangetree.h"
 #include "storage/store/events.h"
+#include "storage/store/skip.h"
 
 typedef struct CatchUpToken CatchUpToken;
 typedef struct Watch Watch;
@@ -428,5 +429,14 @@ extern Status change_wait_begin(ChangeWait *wait, RpcCall *call, Bytes key, Byte
 extern void change_wait_again(ChangeWait *wait);
 /* Removes HOLD_SOURCE.  If nothing else holds the call, it is freed. */
 extern void change_wait_end(ChangeWait *wait);
+
+/* A watch that starts below this revision ends as compacted, since its client may know lost writes. */
+static inline int64_t
+watch_floor(const Watch *watch)
+{
+	const RpcCall *call = watch->stream->call;
+
+	return call->ignores_floor ? 0 : skip_floor(call->rpc->shm);
+}
 
 #endif /* WATCH_WATCH_H */

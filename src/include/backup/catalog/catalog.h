@@ -99,9 +99,6 @@ extern bool catalog_remove_marker(const Catalog *catalog, const char *kind, cons
 extern const char *catalog_target(int64_t revision, uint64_t wall_ms,
 								  char target[CATALOG_NAME_BYTES]);
 
-/* A restored standby's second marker has this target, and the revision after its promotion. */
-#define TARGET_STANDBY "standby"
-
 /*
  * A leader marks where it archives, so that followers with another token or path can notice.
  * Returns the highest marked term of a history, or 0.
@@ -114,7 +111,6 @@ extern void catalog_put_leader(const Catalog *catalog, uint64_t id, uint64_t ter
 typedef struct CatalogRestores
 {
 	int64_t revision;     /* the highest at which a restored cluster has begun, or 0 */
-	int64_t standby_bump; /* if the history began as a restored standby; not in `revision` */
 	bool is_target_used;  /* the history may descend from a restore to the target */
 	bool has_later_start; /* a cluster was restored after the history began */
 	uint64_t stored_ns;   /* of the newest marker */

@@ -23,7 +23,7 @@ typedef struct RestoreSource
 } RestoreSource;
 
 /* Creates the member in config.data_dir.  `bump` is added to the revision (BOOT-39). */
-extern bool restore_directory(const RestoreSource *source, uint64_t bump);
+extern bool restore_directory(const RestoreSource *source, uint64_t bump, bool skips);
 extern bool restore_list_changes(const RestoreSource *source, ChangeListing *listing);
 extern bool restore_extract_source(const RestoreSource *source, KeyExtract *extract);
 

@@ -47,14 +47,6 @@ typedef struct RestoreCheck
 	bool (*hash)(const Archive *archive, RestoredHash *hash);
 } RestoreCheck;
 
-/*
- * The bump of an automatic restore, and of a restored standby's promotion.
- *
- * The lost cluster may have written without archiving.  This covers 115 days at 100,000 writes per
- * second, and JSON clients with 53-bit integers still allow 9,000 restores.
- */
-#define RESTORE_BUMP UINT64_C(1000000000000)
-
 typedef struct RestorePlan
 {
 	BoltFile *file;
@@ -65,7 +57,9 @@ typedef struct RestorePlan
 	 * compacted.
 	 */
 	uint64_t bump;
-	int64_t bump_from; /* the bump is added to this instead, if it is higher than the revision */
+	bool skips; /* the new cluster skips revisions before it serves (store/skip.h) */
+	/* The highest revision known to have been issued.  The bump and the skip begin there at least. */
+	int64_t issued;
 	/* The folder of etcd's log, with committed entries that are not in the file.  NULL: none. */
 	const char *log_path;
 	Archive *archive;          /* open, with `file` as its backup; NULL: none */
@@ -80,7 +74,6 @@ typedef struct RestorePlan
 	uint64_t *origin;       /* if set, receives the origin of the new member (history/identity.h) */
 	/* Set by an automatic restore.  It is completed, and stored in the new member. */
 	RestoredRecord *automatic;
-	int64_t *standby_bump; /* if set, receives the revision after a standby's promotion */
 } RestorePlan;
 
 /*

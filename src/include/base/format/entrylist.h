@@ -84,6 +84,8 @@ RUSD_ENTRY(19, FULL, "full", MEMBER, ALWAYS, CLUSTER, full, records, full, 7, FR
 RUSD_ENTRY(20, BUDGET, "budget", BACKEND, FREES, CLUSTER, budget, records, budget, 10, JUDGED)
 /* Names the history of the cluster (history/identity.h). */
 RUSD_ENTRY(21, HISTORY, "history", LEADER, TAKES, CLUSTER, history, records, history, 12, FREE)
+/* Raises the revision past those of a lost history (store/skip.h). */
+RUSD_ENTRY(22, SKIP, "skip", LEADER, TAKES, CLUSTER, skip, records, skip, 21, FREE)
 
 /* Term, vote and commit index, without an EntryHeader. */
 RUSD_LOCAL_ENTRY(64, HARD_STATE, "hard-state", MEMBER, hard_state)

@@ -13,8 +13,8 @@
  *	  FORGET	no items: removes users and roles, in batches.  A protected standby refuses it
  *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
- *	  END		no items: the cluster serves clients from now on.  After a restore, it bumps the
- *				revision, unless a VERSIONS entry has had a `number` since
+ *	  END		no items: the cluster serves clients from now on.  A `number` makes it skip, as in
+ *				EntrySkip.  The backend sets it from level 21 on, if `source` is 0
  *
  * rusdctl encodes these entries, and a backend checks them.
  *
@@ -56,7 +56,7 @@ typedef struct EntryFollow
 	uint64_t source; /* ID of the source cluster */
 	/*
 	 * In VERSIONS, COMPACT and USERS, a revision of the source.  In PRUNE, the index of an entry.
-	 * Otherwise 0.
+	 * In END, the revision to skip to.  Otherwise 0.
 	 */
 	uint64_t number;
 	/*

@@ -12,7 +12,7 @@ typedef struct RestoredRecord
 {
 	uint64_t restored_ms;    /* Unix time; 0: there is no record */
 	uint64_t reached_ms;     /* later writes are missing; 0: unknown */
-	int64_t revision;        /* before the bump */
+	int64_t revision;        /* before the skip */
 	int64_t target_revision; /* the recovery target that was used, or 0 */
 	uint64_t target_ms;
 	uint64_t witness_id; /* of the archived cluster, or 0 */

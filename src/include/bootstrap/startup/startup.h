@@ -12,6 +12,7 @@
 #define STARTUP_STARTUP_H
 
 #include "base/ipc/shmem.h"
+#include "base/port/clock.h"
 #include "base/port/fs.h"
 #include "storage/wal/recovery.h"
 
@@ -63,13 +64,13 @@ typedef enum ForceOrigin
 /*
  * For --force-new-cluster (BOOT-37), after node_start(): makes this member the only one of its
  * cluster, and a voter.  The whole log counts as committed, because nobody can know which entries
- * were acknowledged.
+ * were acknowledged.  If another member may have had more, the revision skips (store/skip.h).
  *
  * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID, and leaves the
  * WAL unchanged, if start_decide() refuses or the forcing cannot be recorded outside of the WAL.
  */
-extern Status node_force_single(Shm *shm, FileOps *fs, ForceOrigin origin, uint32_t *removed,
-								char *message, size_t message_size);
+extern Status node_force_single(Shm *shm, FileOps *fs, const ClockOps *clock, ForceOrigin origin,
+								uint32_t *removed, char *message, size_t message_size);
 
 /* What the postmaster knows from the previous run of the node in this process. */
 typedef struct StartupOrders

@@ -63,6 +63,7 @@ extern const char *const schema_bucket_names[SCHEMA_BUCKETS];
 #define SCHEMA_META_HISTORY "rusdHistory"           /* the history ID, if there is one: a number */
 #define SCHEMA_META_HISTORY_INDEX "rusdIndex"       /* SCHEMA_META_INDEX, as rusd wrote it */
 #define SCHEMA_META_RESTRICTIONS "rusdRestrictions" /* the record "auth-restrictions", if any */
+#define SCHEMA_META_SKIP "rusdSkip"                 /* the record "skip", if any */
 #define SCHEMA_META_STANDBY "rusdStandby"           /* only on a standby: its record "follow" */
 #define SCHEMA_META_STANDBY_BUMP "rusdStandbyBump"  /* its record "follow-bump": a number */
 #define SCHEMA_META_WITNESS "rusdWitness"           /* only with a witness: its id, a number */

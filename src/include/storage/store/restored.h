@@ -23,7 +23,7 @@ extern Status store_find_witness(const Snapshot *snapshot, uint64_t *id, bool *i
 /* The replication state of a standby (ROOT_FOLLOWS), for backups.  See store/write/follow.c. */
 extern Status store_export_standby(const Snapshot *snapshot, Arena *arena, Bytes *record);
 extern Status store_import_standby(Store *store, Bytes record);
-/* The revision to which a restored standby's promotion jumps, or 0. */
+/* The revision to which the promotion jumps if the standby was restored below level 21, or 0. */
 extern Status store_read_standby_bump(const Snapshot *snapshot, int64_t *revision);
 extern Status store_import_standby_bump(Store *store, int64_t revision);
 /* Instead of the replication state, only enables authentication if the source had it. */

@@ -244,12 +244,9 @@ store_import_standby_auth(Store *store, Bytes record)
 	return store_import_auth(store, true, Max(copied.auth_revision, store->auth.revision));
 }
 
-/* ---- the revision after a promotion ---- */
+/* ---- the bump of a standby that was restored below level 21 ---- */
 
-/*
- * A restore may have undone an earlier promotion, whose revisions clients have seen [restore-15].
- * Only a restore writes this record, so all members have the level that knows it.
- */
+/* Stored promotions depend on this record, so backups and replays keep one that exists. */
 #define BUMP_RECORD_NAME "follow-bump"
 
 Status
@@ -491,8 +488,9 @@ import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 
 /* ---- switchover ---- */
 
+/* Sets result->value to the number of the entry, which is 0 unless it skips. */
 static Status
-finish_migration(Store *store, ApplyResult *result)
+finish_migration(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
 	int64_t bumped = 0;
 	FollowRecord record;
@@ -512,6 +510,9 @@ finish_migration(Store *store, ApplyResult *result)
 		status = take_bump(store, &bumped);
 	if (status == RUSD_OK && bumped > store->state.revision)
 		status = store_import_compaction(store, bumped);
+	if (status == RUSD_OK)
+		status = skip_promote(store, (int64_t) follow->number);
+	result->value = follow->number;
 	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
 	if (!store_repeats(store))
 		log_info("this cluster has replaced the old cluster, and serves clients from now on",
@@ -571,7 +572,7 @@ apply_follow(Store *store, const EntryBody *body, ApplyResult *result)
 		case FOLLOW_USERS:
 			return import_users(store, follow, result);
 		case FOLLOW_END:
-			return finish_migration(store, result);
+			return finish_migration(store, follow, result);
 		case FOLLOW_ACTION_END:
 			break;
 	}

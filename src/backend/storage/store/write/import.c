@@ -153,6 +153,8 @@ store_import_tables(Store *store)
 	if (status == RUSD_OK)
 		status = auth_load(store);
 	if (status == RUSD_OK)
+		status = skip_load(store);
+	if (status == RUSD_OK)
 		status = budgets_load(store);
 	return status == RUSD_OK ? leases_load(store) : status;
 }

@@ -1,0 +1,149 @@
+"""No recovery issues a revision twice, and none costs the key history.
+
+test/cluster/revisions.py
+"""
+import shutil
+import signal
+
+import pytest
+
+from cluster import Cluster
+from content import told
+from follow import Tools, begins, revision_of
+from node import Client, Node, error_of, wait_until
+from skips import KEEP_REVISION, clock_revision, last_skip
+
+pytestmark = pytest.mark.slow
+
+
+def ask(ctl, node, *words):
+    return told(ctl, "--endpoints", node.endpoint, *words)
+
+
+def restore(ctl, node, snapshot, *words):
+    node.stop(signal.SIGKILL)
+    shutil.rmtree(node.data)
+    told(ctl, "snapshot", "restore", snapshot, "--data-dir", node.data, *words)
+    node.start()
+    return Client(node.endpoint)
+
+
+def first_answer(client, revision):
+    send, answers = client.duplex("Watch/Watch")
+    send(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"key", start_revision=revision)))
+    answer = next(answer for answer in answers if not answer.created)
+    answers.cancel()
+    send(None)
+    return answer
+
+
+def read_in_txn(client, revision, *writes):
+    read = client.message("RequestOp", request_range=client.message("RangeRequest", key=b"key", revision=revision))
+    return client.call("KV/Txn", client.message("TxnRequest", success=[read, *writes]))
+
+
+def check_skipped(client, kept, lost, began):
+    """`kept` is the last revision of the key that has survived, and `lost` a later one.  Returns the floor."""
+    found = client.range(b"key")
+    floor = found.header.revision
+    assert began <= floor <= clock_revision() and found.kvs[0].mod_revision == kept
+    write = client.message("RequestOp", request_put=client.message("PutRequest", key=b"other"))
+    for revision in kept + 1, lost, floor - 1:
+        assert "compacted" in error_of(client.range, b"key", revision=revision)[1]
+        assert "compacted" in error_of(read_in_txn, client, revision)[1]
+        assert "compacted" in error_of(read_in_txn, client, revision, write)[1]
+    assert client.put(b"key", b"new").header.revision == floor + 1
+    for revision in kept, floor:
+        assert client.range(b"key", revision=revision).kvs[0].mod_revision == kept
+        assert read_in_txn(client, revision, write).responses[0].response_range.kvs[0].mod_revision == kept
+    for revision in 1, kept, lost + 1, floor - 1:
+        assert first_answer(client, revision).compact_revision == floor
+    assert first_answer(client, floor).events[0].kv.value == b"new"
+    return floor
+
+
+@pytest.mark.smoke
+def test_restore(node, client, ctl, tmp_path):
+    early, late = str(tmp_path / "early.db"), str(tmp_path / "late.db")
+    client.put(b"key", b"first")
+    kept = client.put(b"key", b"second").header.revision
+    ask(ctl, node, "snapshot", "save", early)
+    lost, began = max(client.put(b"key", b"lost").header.revision for _ in range(3)), clock_revision()
+    floor = check_skipped(restore(ctl, node, early), kept, lost, began)
+    # The same snapshot again, and then a crash, after which there is no further skip.
+    began = clock_revision()
+    client = restore(ctl, node, early)
+    node.stop(signal.SIGKILL)
+    node.start()
+    floor = check_skipped(Client(node.endpoint), kept, floor + 1, began)
+    assert last_skip(node) == (kept, floor)
+    history = ask(ctl, node, "history", "key")
+    assert [int(line.split()[1]) for line in history.splitlines()] == [2, kept, floor + 1], history
+
+    # A migration keeps the numbers, and the floor.
+    ask(ctl, node, "snapshot", "save", late)
+    before = Client(node.endpoint).hash()
+    client = restore(ctl, node, late, KEEP_REVISION)
+    assert (client.hash().hash, client.hash().hash_revision) == (before.hash, before.hash_revision)
+    assert first_answer(client, lost).compact_revision == floor
+    ask(ctl, node, "recover", "key", "--to-revision=2", "--overwrite", "--undo-file=%s/undo" % tmp_path, "--apply")
+    assert client.range(b"key").kvs[0].value == b"first"
+    for revision in lost, floor, floor + 2:
+        client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
+        assert client.range(b"key", revision=floor + 2).kvs[0].value == b"new" and client.hash().compact_revision == revision
+    assert node.metrics()["etcd_debugging_mvcc_db_compaction_keys_total"] < 100
+
+
+def test_snapshot_without_a_write(node, client, ctl, tmp_path):
+    """Only an empty record carries the revision.  A bump that passes the clock is followed by a fixed skip."""
+    saved = str(tmp_path / "saved.db")
+    client.put(b"key", b"value")
+    ask(ctl, node, "snapshot", "save", saved)
+    floor = restore(ctl, node, saved).range(b"key").header.revision
+    ask(ctl, node, "snapshot", "save", saved)
+    assert told(ctl, "snapshot", "status", saved).split(", ")[1] == str(floor)
+    client = restore(ctl, node, saved, "--bump-revision=%d" % 10**12, "--mark-compacted")
+    assert client.range(b"key").header.revision == floor + 10**12 + 10**9
+    node.tells("the clock is behind the revision", "no warning")
+
+
+def test_forcing_under_a_standby(program, ctl):
+    """A standby that has no lost write follows across the skip, although no event shows it."""
+    tools = Tools(program, ctl, program)
+    with Cluster(program, 3) as cluster, Node(program) as standby:
+        cluster.start()
+        survivor, *others = cluster.members.values()
+        client = Client(survivor.endpoint)
+        client.put(b"key", b"compacted")
+        kept = client.put(b"key", b"kept").header.revision
+        client.call("KV/Compact", client.message("CompactionRequest", revision=kept))
+        with tools.follow([survivor], [standby]) as command:
+            begins(command)
+        survivor.stop()
+        lost, began = Client(others[0].endpoint).put(b"key", b"lost", 60).header.revision, clock_revision()
+        for member in others:
+            member.stop(signal.SIGKILL)
+        survivor.flags.append("--force-new-cluster")
+        survivor.start()
+        with tools.follow([survivor], [standby]):
+            wait_until(lambda: revision_of(standby) == last_skip(survivor)[1], "the standby has passed the skip")
+        floor = check_skipped(Client(survivor.endpoint), kept, lost, began)
+        # The only voter has every write.
+        survivor.stop()
+        survivor.start()
+        assert revision_of(survivor) == floor + 3
+        tools.switch([survivor], [standby], "--stop-command", "kill -KILL %d" % survivor.pid)
+        assert revision_of(standby) == floor + 3
+
+
+def test_lost_source(program, ctl, node, client):
+    tools = Tools(program, ctl, program)
+    kept = client.put(b"key", b"kept").header.revision
+    with Node(program) as standby:
+        with tools.follow([node], [standby]) as command:
+            begins(command)
+        lost, began = client.put(b"key", b"lost").header.revision, clock_revision()
+        node.stop(signal.SIGKILL)
+        done = tools.run([standby], "follow", "--switch", "--lost")
+        floor = check_skipped(Client(standby.endpoint), kept, lost, began)
+        assert "serving from revision %d." % floor in done.stdout and not done.stderr

@@ -80,6 +80,10 @@ class Operator:
         serving = [m for m in self.world.serving() if not m.is_etcd]
         return self.world.ctl(serving[:1], "--command-timeout=%ds" % (3 * self.world.options.slowdown), *words) if serving else None
 
+    def _note_forcing(self, machine: Machine, history: str | None) -> None:
+        if not self.world.may_roll_back and not machine.is_etcd:
+            machine.volume.forced_from = machine.volume.forced_from or history
+
     def _paste(self, printed: Printed, machine: Machine | None) -> subprocess.CompletedProcess[str]:
         """On that machine."""
         world = self.world
@@ -130,8 +134,10 @@ class Operator:
         if machine.is_running or machine.is_empty and (machine.is_etcd or machine is world.lab):
             return
         machine.program = "etcd" if machine.is_etcd else world.server
-        machine.volume.may_fork |= "force-new-cluster" in machine.settings
         machine.volume.repeats_flag = "force-new-cluster" in machine.settings and os.path.exists(os.path.join(machine.stored, "force-flag-used"))
+        if "force-new-cluster" in machine.settings:
+            machine.volume.may_fork = True
+            self._note_forcing(machine, machine.volume.history)
         invariants.note_signs(world, machine)
         world.messages.clear()
         world.lines_read = {name: len(m.log()) if m.is_running or m is machine else world.lines_read[name] for name, m in world.machines.items()}
@@ -187,7 +193,10 @@ class Operator:
                 subprocess.run(["cc", "-shared", "-fPIC", "-DOFFSET_S=%d" % CLOCK_OFFSETS_S[kind], "-o", library, Path(__file__).with_name("wrongclock.c")], check=True)
 
     def finish_upgrade(self) -> None:
-        self._ask_cluster("finish-upgrade")
+        done = self._ask_cluster("finish-upgrade")
+        # Each member must have applied it.
+        if done and done.returncode == 0 and len(self.write()) == len(self.world.intended):
+            self.world.may_roll_back = False
 
     def renew(self, machine: Machine, kind: str) -> None:
         self.world.install_certificate(machine, kind)
@@ -383,12 +392,13 @@ class Operator:
         if machine.is_empty:
             return False
         world.watch(lambda: not machine.has_leader(), 1)
-        peers = invariants.serving_peers(world, machine)
+        peers, history = invariants.serving_peers(world, machine), machine.volume.history
         done = self._on_directory(machine, printed, "force-new-cluster")
         if done.returncode != 0 and "no outcome" not in done.stdout:
             return False
         world.has_overridden = True
         machine.volume.repeats_flag = False
+        self._note_forcing(machine, history)
         machine.volume.may_fork |= done.returncode != 0 or not machine.is_running or not peers & invariants.serving_peers(world, machine)
         return True
 
@@ -441,6 +451,9 @@ class Operator:
             # The servers' token names the cluster in a bucket, so there it stays constant.
             settings.update({"initial-cluster": cluster["initial-cluster"]} if world.bucket else cluster)
             machine.volume.may_fork = world.has_overridden = True
+            if "Nothing restored" not in done.stdout:
+                # Members that are restored one by one may find their cluster serving already.
+                machine.volume.restored_after = world.first_restores.setdefault(token + str(printed), world.count)
             if not machine.is_running:
                 invariants.check_restored(world, machine)
 
@@ -630,6 +643,11 @@ class Operator:
         follower = world.follower = Follower(world.ctl_argv([world.standby], *self._follow_words()), world.scratch)
         world.watch(lambda: "following:" in follower.output() or follower.process.poll() is not None)
 
+    def unfollow(self) -> None:
+        """The standby misses the following writes."""
+        if self.world.follower:
+            self.world.follower.process.kill()
+
     def compare(self) -> None:
         if self.world.follower and self.world.follower.process.poll() is None:
             invariants.check_standby(self.world)
@@ -660,6 +678,7 @@ class Operator:
         is_archived = world.setup.get("standby") == "archived"
         # A recovery target needs an earlier backup.
         has_backup = is_archived and not was_serving and world.watch(lambda: world.standby.archived_revision() or not world.standby.is_running, PATIENCE)
+        before = int(world.standby.status().get("header", {}).get("revision", 0))
         old: list[Keyspace | None] = []
         done = world.ctl([world.standby], "follow", "--lost", "--switch", about=world.standby) if option else self._switch_over(old)
         if done.returncode != 0 or was_serving:
@@ -667,7 +686,10 @@ class Operator:
         if not option:
             invariants.check_switched(world, old)
         if has_backup and not world.seen_on_standby:
-            world.promoted_at = int(re.search(r"serving from revision (\d+)", done.stdout)[1])
+            # After a lost source, the revision that it serves from follows the promotion.
+            world.promoted_at = before if option else int(re.search(r"serving from revision (\d+)", done.stdout)[1])
+        if option:
+            invariants.check_lost_source(world)
         if is_archived:
             invariants.check_revision_is_new(world)
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import os
+import re
 import shutil
 import time
 from dataclasses import dataclass
@@ -75,12 +76,18 @@ def restore(world: World, copy: str, key: str, *target: str) -> str | None:
     return "the restore fails: " + done.stdout.strip() if done.returncode != 0 else None
 
 
+def restored_revision(world: World) -> int:
+    """The revision from which the running "proof" has skipped.  A standby has not."""
+    status = world.obtain(world.proof.status, "the status of the restored server")
+    skips = re.findall(r'"from-revision":(\d+)', "\n".join(world.proof.recent_log()))
+    return int(skips[-1] if skips else status["header"]["revision"])
+
+
 def difference(world: World, claim: Claim) -> str | None:
     proof = world.proof
-    status = world.obtain(proof.status, "the status of the restored server")
-    if int(status["header"]["revision"]) < claim.revision:
-        return "a restore ends at revision " + status["header"]["revision"]
-    keys, = world.obtain(lambda: [found] if (found := proof.keyspace(claim.revision)) is not None or proof.was_compacted else None, "the restored keys")
+    if (reached := restored_revision(world)) < claim.revision:
+        return "a restore ends at revision %d" % reached
+    keys, = world.obtain(lambda: [found] if (found := proof.keyspace(claim.revision if claim.revision < reached else 0)) is not None or proof.was_compacted else None, "the restored keys")
     if keys is None:
         return "a restore begins after that revision"
     wrong = {key for key in keys.keys() | claim.keys.keys() if keys.get(key) != claim.keys.get(key)}

@@ -13,24 +13,17 @@ import subprocess
 import time
 from dataclasses import dataclass
 
+import survivor
 from copies import value_of, writes_in
 from machine import RECOVERED, Item, Keyspace, Machine
 from node import CRASH
+from violation import Violation
 from world import TARGET_FLAGS, Sign, World, Write
 
 BOOTSTRAP_MESSAGE = '"starting a new cluster"'
 ARCHIVED = r"^[\w-]+\.(part|db)$"
 RESTORE_MESSAGE = '"restored the archive"'
-RESTORE_BUMP = 10**12
 HOLD_SECONDS = 8                # after this long, a starting member no longer waits for its bucket
-
-
-class Violation(Exception):
-    """is_timed: a starved server could cause it."""
-
-    def __init__(self, kind: str, text: str, is_timed: bool = False) -> None:
-        super().__init__(kind, text, is_timed)
-        self.kind, self.text, self.is_timed = kind, text, is_timed
 
 
 @dataclass
@@ -48,6 +41,7 @@ class Ack:
 def note_signs(world: World, machine: Machine) -> None:
     """Records what a machine that is about to start could learn about an earlier cluster."""
     world.launch_signs.pop(machine, None)
+    machine.launched_after = world.count
     if machine not in world.production or machine.is_etcd or writes_in(os.path.join(machine.data, "member")):
         return
     signs = []
@@ -83,11 +77,12 @@ def applicable_target(world: World, machine: Machine) -> int | None:
 def note_restore(world: World, machine: Machine, archived: set[int]) -> None:
     """Records what an automatic restore must have yielded.  `archived` was restorable when the machine started."""
     mark, volume = world.mark, machine.volume
+    volume.restored_after = machine.launched_after
     flag = mark and mark.flag_of(machine)
     if not TARGET_FLAGS & machine.running_settings.keys() or flag and mark.is_certain and flag in mark.spent:
         volume.owed = archived & world.owed
         return
-    volume.target = applicable_target(world, machine)
+    volume.target, volume.target_after = applicable_target(world, machine), volume.restored_after
     volume.owed, world.owed = mark.writes if volume.target else set(), set()
     world.given_up |= {number for number in world.acknowledged if number not in volume.owed}
     if flag:
@@ -207,7 +202,7 @@ def write_everywhere(world: World) -> list[Ack]:
         revision = machine.put(b"w/%d" % number, value_of(number))
         if revision:
             history = history if history == machine.history() else None
-            world.acknowledged[number] = Write(machine, history, revision)
+            world.acknowledged[number] = Write(machine, history, revision, machine.token if "jwt" in world.setup else None)
             machine.first_ack_at = machine.first_ack_at or time.monotonic()
             written.append((machine, number, history, was_ok))
     stores = [machine.store() for machine, *_ in written]
@@ -223,6 +218,7 @@ def write_everywhere(world: World) -> list[Ack]:
         check_content(world, ack)
         check_not_empty(world, ack)
         check_restore_point(world, ack)
+        survivor.check_recovery(world, ack.machine, ack.history, world.acknowledged[ack.number].revision, set(ack.store))
     for check, (first, second) in itertools.product((check_not_captured, check_not_split), itertools.permutations(ours, 2)):
         if first.number not in second.store and second.number not in first.store:
             check(world, first, second)
@@ -258,7 +254,7 @@ def check_restore_point(world: World, ack: Ack) -> None:
     name, volume = ack.machine.name, ack.machine.volume
     absent = sorted(volume.owed - ack.store.keys())
     if volume.target:
-        later = sorted(number for number, item in ack.store.items() if volume.target < item.revision < volume.target + RESTORE_BUMP)
+        later = sorted(number for number, item in ack.store.items() if item.revision > volume.target and number <= volume.target_after)
         if absent or later:
             raise Violation("off-target", "%s was to restore revision %d, but lacks the writes %s and has %s" % (name, volume.target, absent, later))
         world.note("    %s has restored exactly revision %d" % (name, volume.target))
@@ -314,6 +310,14 @@ def check_switched(world: World, old: list[Keyspace | None]) -> None:
     new = world.standby.store()
     if new is not None and old and None not in old and new not in old:
         raise Violation("standby-differs", "after the switchover, the new cluster has the writes %s, unlike any old member" % sorted(new))
+
+
+def check_lost_source(world: World) -> None:
+    """After a promotion without the source, whose last writes the standby may lack."""
+    standby, store = world.standby, world.standby.store()
+    lost = [write for number, write in world.acknowledged.items() if store and number not in store and write.machine in world.production]
+    if lost and (revision := standby.put(b"promoted", b"")):
+        survivor.check_resumes(world, standby, revision, max(lost, key=lambda write: write.revision))
 
 
 def check_revision_is_new(world: World) -> None:

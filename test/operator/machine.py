@@ -47,6 +47,9 @@ class Volume:
     peers: set[str] = field(default_factory=set)    # the peer URLs in its member list at its last write
     owed: set[int] = field(default_factory=set)     # the writes that its automatic restore had to reach
     target: int | None = None               # the revision at which that restore had to stop
+    target_after: int = 0                   # the number of the last write before that restore
+    restored_after: int | None = None       # the same for any restore, until the client has resumed
+    forced_from: str | None = None          # the history that was to be forced, likewise
 
 
 @dataclass
@@ -73,6 +76,7 @@ class Machine(Node):
         self.unmounted: list[tuple[str, Volume]] = []
         self.running_settings: dict[str, Any] = {}
         self.launched_at = 0.0
+        self.launched_after = 0                     # the number of the last write before that
         self.first_ack_at: float | None = None      # of this process
         self.first_line = 0                         # of this process in the server log
         self.is_ready = False

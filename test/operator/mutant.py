@@ -6,12 +6,14 @@ test/operator/mutant.py
 """
 from __future__ import annotations
 
+import hashlib
 import os
 import shlex
 import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from copies import INTACT, ROTTEN
@@ -186,13 +188,58 @@ class Mutant:
             subprocess.run(self.argv, check=True)
             self.argv[2:] = ["put", "w/0", "extra"]
 
-    def restored_standby_never_bumps(self) -> None:
-        """A restore that bumps the revision itself, here by 1, leaves no bump for the promotion."""
-        if any(word.startswith("--restore-to-revision") for word in self.argv):
-            name, url = self.value("--name"), self.value("--listen-peer-urls")
-            subprocess.run([self.rusdctl, "snapshot", "restore", "--archive", self.value("--archive-remote"), "--data-dir", self.value("--data-dir"),
-                            "--to-revision", self.value("--restore-to-revision"), "--bump-revision=1", "--mark-compacted", "--name", name,
-                            "--initial-cluster=%s=%s" % (name, url), "--initial-cluster-token=restored", "--initial-advertise-peer-urls", url], check=True)
+    def restore_member(self, *source: str) -> None:
+        """Makes the server's member by a restore that keeps the revision."""
+        name, url = self.value("--name"), self.value("--listen-peer-urls")
+        subprocess.run([self.rusdctl, "snapshot", "restore", *source, "--data-dir", self.value("--data-dir"), "--bump-revision=0", "--name", name,
+                        "--initial-cluster=%s=%s" % (name, url), "--initial-cluster-token=restored", "--initial-advertise-peer-urls", url], check=True)
+
+    def restore_keeps_revision(self) -> None:
+        if "restore" in self.argv:
+            self.argv.append("--bump-revision=0")
+
+    def automatic_restore_keeps_revision(self) -> None:
+        if self.is_restart() and not self.member.exists():
+            self.restore_member("--archive-remote", self.value("--archive-remote"), "--rclone-program", self.value("--rclone-program"),
+                                "--to-revision", self.value("--restore-to-revision"))
+            print('{"msg":"restored the archive"}', flush=True)
+            for flag in "--archive-", "--backup-", "--restore-":
+                self.drop(flag)
+
+    def forcing_keeps_revision(self) -> None:
+        if self.is_server and "--force-new-cluster=true" in self.argv:
+            saved = str(self.member.parent.with_suffix(".db"))
+            subprocess.run([self.rusdctl, "snapshot", "save", "--data-dir", self.value("--data-dir"), saved], check=True)
+            self.member.parent.rename(self.member.parent.with_suffix(".old"))
+            self.restore_member(saved)
+
+    def restore_then_rewrite(self, edit: Callable[[bytearray], None]) -> None:
+        """The restored member has skipped once, and is then restored without a skip from its edited snapshot."""
+        if not self.is_restart():
+            return
+        saved, endpoint = self.member.parent.with_suffix(".db"), "--endpoints=" + self.value("--listen-client-urls")
+        login = ["--user=root:secret"] * ("ETCD_ROOT_PASSWORD" in os.environ)
+        with subprocess.Popen(self.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
+            subprocess.run([self.rusdctl, endpoint, *login, "--dial-timeout=60s", "--command-timeout=60s", "snapshot", "save", saved])
+            server.terminate()
+        content = bytearray(saved.read_bytes()[:-32])
+        edit(content)
+        saved.write_bytes(content + hashlib.sha256(content).digest())
+        self.member.parent.rename(self.member.parent.with_suffix(".old"))
+        self.argv.append("--initial-cluster-token=again")
+        self.restore_member(str(saved))
+
+    def skip_forgets_floor(self) -> None:
+        def edit(content: bytearray) -> None:
+            at = content.index(b"rusdSkip") + len(b"rusdSkip")
+            content[at:at + 8] = bytes(8)
+        self.restore_then_rewrite(edit)
+
+    def skip_keeps_auth_revision(self) -> None:
+        def edit(content: bytearray) -> None:
+            at = content.index(b"authRevision") + len(b"authRevision")
+            content[at:at + 8] = (2).to_bytes(8, "big")
+        self.restore_then_rewrite(edit)
 
     def child_crashes(self) -> None:
         if "snapshot" in self.argv:

@@ -76,6 +76,10 @@ class Procedures:
     def rejoin(self, names: list[str]) -> list[str]:
         return each("start", names) if self.is_auto else [step for name in names for step in self.by_hand(name)]
 
+    def fall_behind(self, name: str) -> list[str]:
+        """It draws nothing, so that it changes no other step of a seed."""
+        return ["stop " + name, "write"] if len(self.members) > 1 and name != self.members[0] else []
+
     # ---- procedures ----
 
     def restart(self) -> list[str]:
@@ -137,7 +141,7 @@ class Procedures:
 
     def force_by_flag(self) -> list[str]:
         survivor, *rest = self.shuffled()
-        return [*self.halt(self.members), *self.new_archive(), "flag " + survivor, "start " + survivor, "write",
+        return [*self.fall_behind(survivor), *self.halt(self.members), *self.new_archive(), "flag " + survivor, "start " + survivor, "write",
                 "unflag " + survivor, *self.maybe(self.lose(rest)), *self.rejoin(rest)]
 
     def force_twice(self) -> list[str]:
@@ -155,7 +159,7 @@ class Procedures:
     def force_stopped(self) -> list[str]:
         """The lost members may return first."""
         survivor, *rest = self.shuffled()
-        return [*each("crash", self.members), "force " + survivor, *self.maybe([*each("start", rest), "write", *self.halt(rest)]),
+        return [*self.fall_behind(survivor), *each("crash", self.members), "force " + survivor, *self.maybe([*each("start", rest), "write", *self.halt(rest)]),
                 "start " + survivor, "write", *each("start", rest)]
 
     def restore(self) -> list[str]:
@@ -193,7 +197,7 @@ class Procedures:
         return ["unmount-archive", "write", *self.maybe(["audit"]), "remount-archive"]
 
     def promote_standby(self) -> list[str]:
-        steps = ["compare", *self.chooser.choice([["switch", *self.halt(self.members)], [*self.halt(self.members), "switch lost"]])]
+        steps = ["compare", *self.chooser.choice([["switch", *self.halt(self.members)], ["unfollow", "write", *self.halt(self.members), "switch lost"]])]
         return steps + ["restore-standby", "switch lost"] * (self.setup.get("standby") == "archived")
 
     def take_over(self) -> list[str]:
@@ -351,6 +355,8 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
         setup["strict-security"] = "yes"
     if seed % 10 == 6 and setup["members"] == "3" and "from" not in setup:
         setup["members"] = "2"
+    if seed % 3 and "password" in setup:
+        setup["jwt"] = "yes"
     if "standby" in setup and has_rclone:
         setup["standby"] = "archived"
     enabled = choose_procedures(chooser, setup)

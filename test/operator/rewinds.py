@@ -62,8 +62,8 @@ def check_proof(world: World, machine: Machine, revision: int, cause: str) -> No
     proof = world.proof
     proof.launch()
     try:
-        reached = int(world.obtain(proof.status, "the status of the restored server")["header"]["revision"])
-        keys, = world.obtain(lambda: [found] if (found := proof.keyspace(reached)) is not None else None, "the restored keys")
+        reached = archives.restored_revision(world)
+        keys, = world.obtain(lambda: [found] if (found := proof.keyspace(0)) is not None else None, "the restored keys")
     finally:
         proof.crash()
     if reached != revision or machine.keyspace(revision) not in (None, keys):

@@ -23,6 +23,7 @@ SLOWDOWN = 5
 PATIENCE = 6                    # for the mutants that a timeout catches
 BUCKET = "members=1 state=auto archive=bucket auto-restore=yes: "
 REVERT = "audit; copy-volumes; start m1; audit; revert-volumes; start m1; "
+RESTORE = "snapshot; write; write; wipe m1; restore m1 snapshot 1 m1; start m1; write"
 ROWS = [
     ("lost", "set_aside_deletes", "members=1 state=new: set-aside m1"),
     ("forgotten", "restart_rolls_back", "members=1 state=new: stop m1; start m1; write; stop m1; start m1; write"),
@@ -50,9 +51,11 @@ ROWS = [
     ("bad-advice", "advice_lacks_directory", "members=1 state=new archive=yes: audit; wipe m1; recover m1"),
     ("standby-differs", "follow_copies_nothing", "members=1 state=new standby=yes: follow; compare"),
     ("standby-differs", "switch_adds_a_key", "members=1 state=new standby=yes: follow; switch"),
-    # The target must follow the first copy, or the restored standby may lack the users and refuse its promotion.
-    ("repeated", "restored_standby_never_bumps",
-     "members=1 state=new standby=archived: follow; write; compare; crash m1; switch lost; restore-standby; switch lost"),
+    ("repeated", "restore_keeps_revision", "members=1 state=new: " + RESTORE),
+    ("repeated", "automatic_restore_keeps_revision", BUCKET + "mark; write; audit; wipe m1; target revision; start m1; settle; write"),
+    ("repeated", "forcing_keeps_revision", "members=3 state=new: stop m1; write; crash m2; crash m3; flag m1; start m1; write"),
+    ("stale-watch", "skip_forgets_floor", "members=1 state=new: " + RESTORE),
+    ("stale-token", "skip_keeps_auth_revision", "members=1 state=new password=variable jwt=yes: " + RESTORE),
     ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
     ("not-started", "first_start_refused", "members=1 state=new: write"),
     ("not-started", "first_start_refused", "members=1 state=auto: write"),

@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from bucket import REMOTE, Bucket
 from copies import writes_in
-from machine import PASSWORD, STORAGE, Machine, Volume, Witness
+from machine import PASSWORD, STORAGE, Machine, Volume, Witness, replace_file
 from node import PATIENCE, SLOW_DISK, Failure, children_of, free_ports, standing_still, wait_until
 from plan import MACHINES
 from renewals import Certificates
@@ -42,6 +42,7 @@ class Write:
     machine: Machine
     history: str | None
     revision: int
+    token: str | None = None    # the client's JWT at that time
 
 
 @dataclass
@@ -67,6 +68,8 @@ class World:
         os.makedirs(self.storage)
         os.makedirs(self.scratch)
         self.server = os.path.join(options.programs, "rusd")
+        self.jwt_key = os.path.join(self.scratch, "jwt.key")
+        replace_file(self.jwt_key, "a key that all clusters of a run share")
         scheme = "https" if "tls" in setup else "http"
         self.certificates = Certificates(self.scratch) if "tls" in setup else None
         self.witness = Witness(os.path.join(options.programs, "rusd_witness"), top, scheme)
@@ -107,7 +110,9 @@ class World:
         self.has_broken_archive = False                     # by a lifecycle rule or a wrong key
         self.forced_again: set[str] = set()                 # the histories that a repeated --force-new-cluster began
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
+        self.first_restores: dict[str, int] = {}            # by cluster: the number of the last write before its first member's restore
         self.has_rot = False
+        self.may_roll_back = self.setup.get("from") == "old"   # the upgrade may be unfinished, so forcing cannot skip
         self.has_switched = False                           # to the standby, or tried to
         self.promoted_at: int | None = None                 # the standby's revision at its first promotion
         self.seen_on_standby = 0                            # the highest revision that it has acknowledged since the last follow
@@ -126,6 +131,8 @@ class World:
             "wal-segment-size": "1MiB", "wal-keep-size": "1MiB", "max-request-bytes": 250000, "snapshot-catchup-entries": 1,
             "checkpoint-interval": "1s", "shared-buffers": "32MiB", "max-connections": 100}
         self.install_certificate(machine, "good")
+        if "jwt" in self.setup:
+            machine.settings["auth-token"] = "jwt,sign-method=HS256,ttl=1h,priv-key=" + self.jwt_key
         if not is_production:
             return
         if "members-file" in self.setup:

@@ -95,7 +95,7 @@ $(call suite, check-locks, all, test/cluster/locks.py)
 
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
-$(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py test/clients/bystanders.py::test_api_server -n0)
+$(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py test/clients/relisting.py test/clients/bystanders.py::test_api_server -n0)
 $(call suite, check-telemetry,        all otlp,             $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)

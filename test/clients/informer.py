@@ -31,10 +31,10 @@ STEPS = 3                       # values that an object has in its life
 class Informer:
     """Lists objects, and then watches them behind that list.  events: {name: [(what has happened, value)]}"""
 
-    def __init__(self, plane: ControlPlane, path: str) -> None:
+    def __init__(self, plane: ControlPlane, path: str, revision: int = 0) -> None:
         self.plane, self.path = plane, path
         self.events: Dict[str, List[Tuple[str, int]]] = {}
-        self.revision = int(plane.call("GET", path)["metadata"]["resourceVersion"])
+        self.revision = revision or int(plane.call("GET", path)["metadata"]["resourceVersion"])
         self.end: Optional[str] = None
         self.connection = plane.send("GET", "%s?watch=1&resourceVersion=%d" % (path, self.revision), timeout=None)
         self.thread = threading.Thread(target=self.run)
@@ -58,7 +58,8 @@ class Informer:
 
     def close(self) -> None:
         self.end = self.end or "closed"
-        self.connection.sock.shutdown(socket.SHUT_RDWR)
+        if self.thread.is_alive():
+            self.connection.sock.shutdown(socket.SHUT_RDWR)
         self.thread.join()
 
 

@@ -1,0 +1,129 @@
+"""A running Kubernetes API server and its informer find the true state after a restore and after a forcing.  So does Patroni.
+
+test/clients/relisting.py
+"""
+from __future__ import annotations
+
+import json
+import shutil
+import signal
+
+import pytest
+
+import postgresql
+from cluster import Cluster
+from content import told
+from controlplane import CONFIGMAPS, ControlPlane, build, is_possible
+from informer import Informer
+from node import Failure, check, missing, wait_until
+from postgresql import options  # noqa: F401
+from skips import last_skip
+
+pytestmark = pytest.mark.manual
+
+
+class Cache:
+    """Like client-go's informer, it resumes a watch that ends, and lists again only if that fails."""
+
+    def __init__(self, plane: ControlPlane) -> None:
+        self.plane, self.lists = plane, 0
+        self.relist()
+
+    def relist(self) -> None:
+        listed = self.plane.call("GET", CONFIGMAPS + "?resourceVersion=0")
+        self.names = {item["metadata"]["name"] for item in listed["items"]}
+        self.informer = Informer(self.plane, CONFIGMAPS, int(listed["metadata"]["resourceVersion"]))
+        self.lists += 1
+
+    def known(self) -> set[str]:
+        informer = self.informer
+        end = informer.end
+        self.names |= set(informer.events.copy())
+        if end and "the watch fails" in end:
+            self.relist()
+        elif end:
+            self.informer = Informer(self.plane, CONFIGMAPS, informer.revision)
+        return self.names
+
+    def reaches(self, names: set[str]) -> None:
+        def has_reached() -> bool:
+            try:
+                return self.known() == names
+            except Failure:
+                return False
+        wait_until(has_reached, "the informer has %s" % sorted(names), every=0.2)
+
+
+def create(plane: ControlPlane, names: set[str]) -> set[str]:
+    for name in sorted(names):
+        wait_until(lambda name=name: plane.ask("POST", CONFIGMAPS, {"metadata": {"name": name}})[0] in (201, 409), "%s is created" % name, every=0.2)
+    return names
+
+
+@pytest.mark.parametrize("recovery", ["restore", "forcing"])
+def test_true_state(server, ctl, directory, recovery):
+    if not is_possible():
+        missing("go")
+    build()
+    saved = directory + "/saved.db"
+    with Cluster(server, 3) as cluster:
+        cluster.start()
+        members = survivor, *others = list(cluster.members.values())
+        with ControlPlane(["http://" + m.endpoint for m in members], directory, compaction="5m", is_controlled=False) as plane:
+            plane.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+            cache = Cache(plane)
+            try:
+                kept = create(plane, {"kept"})
+                told(ctl, "--endpoints", survivor.endpoint, "get", "anything")
+                told(ctl, "--endpoints", survivor.endpoint, "snapshot", "save", saved)
+                survivor.stop()
+                cache.reaches(kept | create(plane, {"lost-%d" % i for i in range(20)}))
+                for member in others:
+                    member.stop(signal.SIGKILL)
+                if recovery == "forcing":
+                    survivor.flags.append("--force-new-cluster")
+                    cluster.start([survivor])
+                else:
+                    for member in members:
+                        shutil.rmtree(member.data)
+                        argv = member.argv()
+                        told(ctl, "snapshot", "restore", saved, *("%s=%s" % (flag, argv[argv.index(flag) + 1]) for flag in
+                                                                  ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
+                    cluster.start()
+                cache.reaches(kept | create(plane, {"new-1", "new-2"}))
+                check(cache.lists > 1 and plane.server.poll() is None, "the informer has listed again, and nothing was restarted")
+            finally:
+                cache.informer.close()
+
+
+@pytest.mark.clients
+def test_patroni(options):  # noqa: F811
+    """It keeps running through a forcing, and then fails over by comparing revisions of 13 digits."""
+    with Cluster(options.server, 3) as cluster:
+        cluster.start()
+        survivor, *others = cluster.members.values()
+        machines = primary, replica = [postgresql.Machine(options, member, cluster) for member in others]
+        try:
+            for machine, role in zip(machines, ("primary", "replica")):
+                machine.start()
+                wait_until(lambda m=machine, r=role: m.is_(r), "a server is the " + role, every=0.2)
+            for member in cluster.members.values():
+                member.stop(signal.SIGKILL)
+            survivor.flags.append("--force-new-cluster")
+            cluster.start([survivor])
+            floor = last_skip(survivor)[1]
+            words = "--endpoints", survivor.endpoint, "get", "/service/two/leader"
+            primary = wait_until(lambda: next((m for m in machines if m.is_("primary")), None), "a server is the primary", every=0.2)
+            replica, = set(machines) - {primary}
+            wait_until(lambda: replica.is_("replica"), "the other is a replica", every=0.2)
+            primary.die()
+            wait_until(lambda: replica.is_("primary"), "the replica takes over", every=0.2)
+            leader, = json.loads(told(options.ctl, *words, "-w", "json"))["kvs"]
+            check(leader["mod_revision"] > floor and replica.member.name in told(options.ctl, *words), "the new leader key: %s" % leader)
+        except BaseException:
+            for machine in machines:
+                machine.explain()
+            raise
+        finally:
+            for machine in machines:
+                machine.die()

@@ -135,6 +135,8 @@ a_restored_cluster_gets_its_id_before_any_write(void **state)
 
 	(void) state;
 	isolate(net, follower(net), true);
+	/* The absent follower lacks the skip, for which the id must not wait. */
+	atomic_store(&node->shm->root->skip_due_above, 7);
 	enable_history(net, 8);
 	(void) propose(&backend, 10);
 	ticks(net, 2);

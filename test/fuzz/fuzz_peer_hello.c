@@ -48,7 +48,6 @@ read_fields(const NetLinkField *fields, uint32_t count)
 	PeerHello hello;
 	char urls[64];
 
-	(void) peer_answer_offers(fields, count, PEER_BORROWS);
 	(void) peer_answer_request_max(fields, count);
 	(void) peer_hello_has_data(fields, count, urls, sizeof(urls));
 	if (peer_hello_read(fields, count, &hello) != RUSD_OK)

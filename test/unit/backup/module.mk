@@ -13,4 +13,4 @@ UNIT_TESTS += test_role
 test_role_OBJS := src/backend/etcdformat/bolt/record.o src/backend/backup/restore/role.o
 
 UNIT_TESTS += test_takeover
-test_takeover_OBJS := src/backend/backup/takeover/copies.o src/backend/backup/takeover/decision.o src/backend/replication/membership/decide.o $(ADVICE_OBJS) src/backend/etcdformat/etcddir/members.o src/backend/etcdformat/bolt/record.o src/backend/base/port/crc32c.o test/unit/fixtures/check_failed.o
+test_takeover_OBJS := src/backend/backup/takeover/copies.o src/backend/backup/takeover/decision.o src/backend/replication/membership/decide.o $(ADVICE_OBJS) src/backend/etcdformat/etcddir/members.o src/backend/etcdformat/etcddir/v2keys.o src/backend/etcdformat/bolt/record.o src/backend/base/port/crc32c.o test/unit/fixtures/check_failed.o

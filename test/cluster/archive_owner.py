@@ -20,7 +20,7 @@ from disk_full import tmpfs
 from node import PATIENCE, Client, Node, wait_until
 from paste import obey, quoted
 from recovery import RESTORE, content, started
-from skips import KEEP_REVISION
+from skips import KEEP_REVISION, last_skip
 
 pytestmark = pytest.mark.slow
 
@@ -385,7 +385,7 @@ def test_forced_member(site, is_behind):
     if is_behind:
         raises(pods.seed, "archive-stopped")
     else:
-        archived(pods.seed, 2)
+        archived(pods.seed, last_skip(pods.seed)[1])
 
 
 def restore_by_hand(pods, *source):

@@ -993,4 +993,5 @@ def test_survivor_alone() -> None:
     with stopped_cluster() as (_, _, b, _):
         b.flags += ["--force-new-cluster"]
         b.start()
+        check(last_skip(b)[1] == status(b)["header"]["revision"], "it has skipped")
         check(keys(b) == {b"first", b"acknowledged"} and len(members(b)) == 1, "the survivor serves its own Raft log")

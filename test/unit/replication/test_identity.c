@@ -65,6 +65,7 @@ enable_history(Net *net, uint64_t origin)
 	for (int i = 0; i < MEMBERS; i++)
 	{
 		shm_history_write(net->nodes[i].shm, &(RootHistory){.origin = origin});
+		net->level[i] = RUSD_LEVEL;
 	}
 }
 
@@ -83,6 +84,27 @@ applied_at(const Node *node, uint32_t kind)
 	return index;
 }
 
+/* [consensus-20] The absent member may have the data of an earlier cluster. */
+static void
+tags_wait_for_an_absent_member(void **state)
+{
+	Net *net = begin_ready();
+	Node *absent = follower(net);
+	Backend backend = begin_backend(leader(net));
+
+	(void) state;
+	enable_history(net, 0);
+	net->level[absent->id - 1] = 0;
+	(void) propose(&backend, 10);
+	ticks(net, ELECTION / 2);
+	assert_int_not_equal(applied_at(leader(net), ENTRY_PUT), 0);
+	assert_false(term_is_tagged(control(leader(net)).last_term));
+	net->level[absent->id - 1] = RUSD_LEVEL;
+	ticks(net, ELECTION / 2);
+	assert_true(term_is_tagged(control(leader(net)).last_term));
+	end_net(net);
+}
+
 /* [consensus-20] Writes do not wait for the id. */
 static void
 the_id_waits_until_all_members_have_tags(void **state)
@@ -93,9 +115,8 @@ the_id_waits_until_all_members_have_tags(void **state)
 
 	(void) state;
 	isolate(net, absent, true);
-	(void) propose(&backend, 10);
-	ticks(net, 1);
 	enable_history(net, 0);
+	(void) propose(&backend, 10);
 	ticks(net, ELECTION / 2);
 	assert_int_not_equal(applied_at(leader(net), ENTRY_PUT), 0);
 	assert_int_equal(applied_at(leader(net), ENTRY_HISTORY), 0);
@@ -111,12 +132,9 @@ the_id_waits_for_the_disk_of_the_leader(void **state)
 {
 	Net *net = begin_ready();
 	Node *node = leader(net);
-	Backend backend = begin_backend(node);
 
 	(void) state;
 	node->disk_stands = true;
-	(void) propose(&backend, 10);
-	ticks(net, 1);
 	enable_history(net, 0);
 	ticks(net, ELECTION / 2);
 	assert_int_equal(applied_at(follower(net), ENTRY_HISTORY), 0);
@@ -191,6 +209,7 @@ main(void)
 		cmocka_unit_test(different_histories_conflict),
 		cmocka_unit_test(states_of_one_history_do_not_conflict),
 		cmocka_unit_test(a_removal_concerns_only_earlier_states),
+		cmocka_unit_test(tags_wait_for_an_absent_member),
 		cmocka_unit_test(the_id_waits_until_all_members_have_tags),
 		cmocka_unit_test(the_id_waits_for_the_disk_of_the_leader),
 		cmocka_unit_test(a_restored_cluster_gets_its_id_before_any_write),

@@ -240,3 +240,17 @@ def test_later_snapshot_is_not_replaced(program: str) -> None:
         kept = "%s.revision-%d" % (backup, revision)
         check(sorted(glob.glob(backup + "*")) == [backup, kept], "%s" % os.listdir(old.directory))
         check(number(ctl(old, "snapshot", "status", kept, "-w", "json"), "revision") == revision, "the wrong file was kept")
+
+
+def test_snapshot_from_before_a_restore_is_not_replaced(program: str) -> None:
+    """It has the only copy of the lost writes, although the skip makes its revision the lower one."""
+    with Node(program) as old, Node(program, start=False) as restored:
+        monday, backup = old.directory + "/monday", old.directory + "/backup"
+        ctl(old, "snapshot", "save", monday)
+        revision = put(old, b"key", b"lost")
+        ctl(old, "snapshot", "save", backup)
+        restore(restored, monday, "--initial-cluster", "default=http://127.0.0.1:%d" % restored.peer)
+        restored.start()
+        for _ in range(2):
+            ctl(restored, "snapshot", "save", backup)
+        check(sorted(glob.glob(backup + "*")) == [backup, "%s.revision-%d" % (backup, revision)], "%s" % os.listdir(old.directory))

@@ -17,6 +17,7 @@
 #include "ctl.h"
 #include "etcdformat/bolt/schema.h"
 #include "snapshotstream.h"
+#include "storage/store/skip.h"
 
 /* The file that is being saved.  It gets its final name only when it is complete and synced. */
 typedef struct Save
@@ -97,10 +98,10 @@ snapshot_begin(const char *path)
 
 /*
  * A scheduled save of a cluster that has lost its data must not replace the last backup of that data.
- * So a file with a higher revision is renamed instead.
+ * So a file with a higher revision, or from before the last recovery's skip, is renamed instead.
  */
 static void
-keep_later_snapshot(const char *path, const char *folder, uint64_t revision)
+keep_later_snapshot(const char *path, const char *folder, uint64_t revision, uint64_t floor)
 {
 	const char *earlier = snapshot_try_unpack(path, folder);
 	uint64_t later = 0;
@@ -113,7 +114,7 @@ keep_later_snapshot(const char *path, const char *folder, uint64_t revision)
 		bolt_close(&file);
 	}
 	snapshot_drop_copy();
-	if (later <= revision)
+	if (later == 0 || (later >= floor && later <= revision))
 		return;
 	kept = ctl_printf("%s.revision-%" PRIu64, path, later);
 	for (int i = 2; access(kept, F_OK) == 0; i++)
@@ -122,8 +123,20 @@ keep_later_snapshot(const char *path, const char *folder, uint64_t revision)
 		fail_writing(kept);
 	(void) fprintf(stderr,
 				   "Warning: the new snapshot has revision %" PRIu64
-				   ", but %s had revision %" PRIu64 ": kept it as %s\n",
-				   revision, path, later, kept);
+				   ", but %s had revision %" PRIu64 "%s: kept it as %s\n",
+				   revision, path, later, later < floor ? ", from before a recovery" : "", kept);
+}
+
+static uint64_t
+watch_floor_of(BoltFile *file)
+{
+	SkipRecord record = {0};
+	Bytes value;
+
+	if (bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value) == RUSD_OK &&
+		value.length == sizeof(record))
+		memcpy(&record, value.data, sizeof(record));
+	return (uint64_t) record.floor;
 }
 
 void
@@ -131,7 +144,7 @@ snapshot_finish(const char *path, bool may_replace)
 {
 	char *folder = dirname(ctl_printf("%s", path));
 	BoltFile file;
-	uint64_t revision;
+	uint64_t revision, floor;
 	int directory;
 
 	if (fsync(save.fd) != 0)
@@ -141,12 +154,13 @@ snapshot_finish(const char *path, bool may_replace)
 	if (file.digest == NULL)
 		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
 	revision = schema_newest_revision(&file);
+	floor = watch_floor_of(&file);
 	save.database_bytes = file.meta.end * file.meta.page_size;
 	bolt_close(&file);
 	snapshot_drop_copy();
 	if (!may_replace && access(path, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
-	keep_later_snapshot(path, folder, revision);
+	keep_later_snapshot(path, folder, revision, floor);
 	if (rename(save.part, path) != 0)
 		fail_writing(path);
 	save.part = NULL;

@@ -62,6 +62,28 @@ def test_next_to_data(program, ctl, tmp_path, slip):
         check(serves(node) == 1, "a member with data is affected")
 
 
+@pytest.mark.parametrize("by_variable", [False, True], ids=["flag", "variable"])
+def test_ignored_next_to_a_configuration_file(program, tmp_path, by_variable):
+    """The file names no data directory, so the default one would serve an empty store."""
+    with Node(program, start=False) as node:
+        node.data = str(tmp_path / "data")
+        serves(node)
+        file, elsewhere = tmp_path / "rusd.yml", tmp_path / "elsewhere"
+        elsewhere.mkdir()
+        command = [os.path.abspath(program), "--config-file", file, *([] if by_variable else ["--data-dir", node.data])]
+
+        def outcome(*words):
+            return subprocess.run([*command, *words], cwd=elsewhere, env={**os.environ, **({"ETCD_DATA_DIR": node.data} if by_variable else {})},
+                                  capture_output=True, text=True, timeout=PATIENCE)
+        listeners = "listen-client-urls: http://%s\nadvertise-client-urls: http://%s\nlisten-peer-urls: http://127.0.0.1:%d\n" % (node.endpoint, node.endpoint, node.peer)
+        file.write_text(listeners)
+        for ended in outcome("--check-config"), outcome():
+            check(ended.returncode == 1 and "but %s is a data directory" % node.data in ended.stderr, ended.stderr)
+        for named in node.data, tmp_path / "other":
+            file.write_text(listeners + "data-dir: %s\n" % named)
+            check(outcome("--check-config").returncode == 0, "a data directory in the file is refused")
+
+
 def test_siblings_are_no_sign(program, tmp_path):
     with Node(program, ["--force-new-cluster"], start=False) as node:
         for name in "first", "second", "member":

@@ -360,11 +360,14 @@ is_plain_child(void *arg, int directory, const char *name)
 }
 
 bool
-datadir_find_nearby(const char *path, char found[PATH_MAX])
+datadir_find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
 {
 	NearbySearch search = {path, found};
 	char copy[PATH_MAX];
 
+	(void) snprintf(found, PATH_MAX, "%s", ignored);
+	if (found[0] != '\0' && is_other_data_directory(&search))
+		return true;
 	(void) snprintf(copy, sizeof(copy), "%s", path);
 	(void) snprintf(found, PATH_MAX, "%s", dirname(copy));
 	if (is_other_data_directory(&search))

@@ -27,7 +27,8 @@ static uint64_t stored_digest; /* of the file's content; 0 if there is no file *
 void
 signs_gather_local(StartFacts *facts, char nearby[PATH_MAX])
 {
-	facts->has_data_nearby = datadir_find_nearby(config.data_dir, nearby);
+	facts->has_data_nearby =
+		datadir_find_nearby(config.data_dir, config_ignored_data_dir(), nearby);
 	facts->expects_etcd =
 		config.take_over_etcd && !(config.allow_bootstrap && config_is_set("allow-bootstrap"));
 }

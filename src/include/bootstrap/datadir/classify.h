@@ -58,8 +58,8 @@ extern DirKind datadir_classify(const char *path, const char *wal_dir, DirFacts 
 /* Reads the WAL of a DIR_MEMBER, which may prove DIR_UNELECTED, or DIR_UNREADABLE with errno. */
 extern DirKind datadir_read_member(const DirFacts *facts);
 
-/* Finds another data directory that is the parent or a child of `path`, which need not exist. */
-extern bool datadir_find_nearby(const char *path, char found[PATH_MAX]);
+/* Finds another data directory: `ignored`, or the parent or a child of `path`, which need not exist. */
+extern bool datadir_find_nearby(const char *path, const char *ignored, char found[PATH_MAX]);
 
 /* Does rusd create a file of this name next to the data, other than "wal" and "snap"? */
 extern bool datadir_is_own(const char *name);

@@ -146,6 +146,22 @@ test_hash_gets_on(void **state)
 	fixture_destroy(fixture);
 }
 
+/* [store-7] A compaction near the quota may create a revision that has no record. */
+static void
+test_restart_keeps_an_empty_revision(void **state)
+{
+	Fixture *fixture = fixture_create(1000, -1);
+	EntryCompact compact = {.revision = fixture_put(fixture, "key", "1").revision + 1,
+							.for_room = 1};
+
+	(void) state;
+	assert_int_equal(fixture_entry(fixture, ENTRY_COMPACT, &compact, sizeof(compact)).status,
+					 RUSD_OK);
+	fixture_restart(fixture);
+	assert_int_equal(store_root(fixture->store)->revision, compact.revision);
+	fixture_destroy(fixture);
+}
+
 /* Keys that came after the compacted revision are many to look at, too. */
 static void
 test_hash_passes_new_keys(void **state)
@@ -775,6 +791,7 @@ main(void)
 		cmocka_unit_test(test_random_compactions),
 		cmocka_unit_test(test_hash_gets_on),
 		cmocka_unit_test(test_hash_passes_new_keys),
+		cmocka_unit_test(test_restart_keeps_an_empty_revision),
 		cmocka_unit_test(test_missing_pages),
 		cmocka_unit_test(test_physical),
 		cmocka_unit_test(test_many_waiting),

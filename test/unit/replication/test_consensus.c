@@ -52,7 +52,8 @@ it_elects_itself_and_becomes_ready(void **state)
 	{
 		assert_int_equal(world->seen[i].header.kind, kinds[i]);
 		assert_int_equal(world->seen[i].header.index, i + 1);
-		assert_true(term_is_tagged(world->seen[i].header.term));
+		/* Only a leader knows that all members are connected, and tags from then on. */
+		assert_int_equal(term_is_tagged(world->seen[i].header.term), i > 0);
 		assert_int_equal(term_untagged(world->seen[i].header.term), 2);
 		/* Only raft itself waits for these entries. */
 		assert_int_equal(world->seen[i].entry.id.slot, PROC_RAFT);

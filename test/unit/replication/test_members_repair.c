@@ -151,6 +151,9 @@ a_snapshot_of_another_history_is_abandoned(void **state)
 		Backend writer = begin_backend(leader(net));
 		uint64_t term;
 
+		/* Terms are tagged once all members are connected. */
+		for (uint32_t member = 0; member < MEMBERS; member++)
+			net->level[member] = RUSD_LEVEL;
 		(void) propose(&writer, 10);
 		ticks(net, 2);
 		/* An earlier term, the same one with another tag, and a later one. */

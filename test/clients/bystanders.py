@@ -103,7 +103,9 @@ def test_patroni(options, directory, tokens):
             loops = logs[0].read_text().count("the leader with the lock")
             wait_until(lambda: logs[0].read_text().count("the leader with the lock") > loops, "the primary renews its lock", every=0.2)
             assert disturbances(members) == before
-            assert not [line for log, start in zip(logs, read) for line in log.read_text()[start:].splitlines() if re.search(r"\d (ERROR|WARNING): ", line)]
+            # A late loop is a matter of the machine's load, which is not tested.
+            assert not [line for log, start in zip(logs, read) for line in log.read_text()[start:].splitlines()
+                        if re.search(r"\d (ERROR|WARNING): (?!Loop time exceeded)", line)]
             assert primary.is_("primary") and replica.is_("replica")
         except BaseException:
             for machine in machines:

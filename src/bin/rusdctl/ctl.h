@@ -403,10 +403,11 @@ typedef struct Program
 } Program;
 
 /*
- * Starts a program from PATH with our environment and outputs, but an empty standard input.  It
- * gets `death_signal`, unless that is 0, if this process dies.
+ * Starts a program from PATH with our environment.  `stdio` has its three standard descriptors; if
+ * it is NULL, the program has our outputs and an empty input.  It gets `death_signal`, unless that
+ * is 0, if this process dies.
  */
-extern bool program_start(Program *program, char *const *argv, int death_signal,
+extern bool program_start(Program *program, char *const *argv, const int *stdio, int death_signal,
 						  const char **error);
 /* Call it again after program->fd has become readable, because another one may have ended. */
 extern bool program_has_ended(const Program *program);
@@ -567,6 +568,8 @@ extern void table_add_fields(Table *table, const Field *fields, size_t count);
 extern const char *table_bytes(ProtobufCBinaryData bytes);
 /* The same for text, which --hex does not affect. */
 extern const char *printable(const char *text);
+/* The same, but keeps tabs and newlines, except a final one. */
+extern const char *printable_lines(Bytes text);
 /*
  * These print a table: with lines around it; in columns without lines, where cells of the last one
  * may be long; with commas between the cells, and without titles.

@@ -12,6 +12,7 @@
 
 #include "base/utils/utf8.h"
 #include "ctl.h"
+#include "decoder.h"
 
 /* ==== words of a line ==== */
 
@@ -104,6 +105,7 @@ split_words(const char *line, List *words)
 static struct
 {
 	const char *consistency;
+	const char *decoder;
 	const char *order;
 	const char *sort_by;
 	int64_t limit;
@@ -129,6 +131,7 @@ Flag range_flags[] = {
 	{"consistency", FLAG_TEXT, &get.consistency, "linearizable (l) or serializable (s)", "\"l\"",
 	 "l s"},
 	{"count-only", FLAG_BOOL, &get.count_only, "print only the count; not with --write-out=simple"},
+	{"decoder", FLAG_TEXT, &get.decoder, DECODER_HELP},
 	{"from-key", FLAG_BOOL, &get.from_key, "select all keys greater than or equal to KEY"},
 	{"keys-only", FLAG_BOOL, &get.keys_only, "omit the values"},
 	{"limit", FLAG_INT, &get.limit, "maximum number of keys", "0: no limit"},
@@ -408,18 +411,36 @@ int
 run_get(int argc, char **argv)
 {
 	const Etcdserverpb__RangeRequest *request = make_range(argc, argv);
-	const Etcdserverpb__RangeResponse *reply;
+	char **decoder = decoder_of(get.decoder);
+	Etcdserverpb__RangeResponse reply;
+	List decoded = {0};
 
 	if (get.count_only && ctl.format == OUTPUT_SIMPLE)
 		ctl_fail(EXIT_BAD_ARGS,
 				 "--count-only is only for `--write-out=fields` and `--write-out=json`");
 	if (get.value_only && ctl.format != OUTPUT_SIMPLE)
 		ctl_fail(EXIT_BAD_ARGS, "print-value-only is only for `--write-out=simple`");
-	reply = ctl_call(&range_method, &request->base);
-	for (size_t i = 0; get.value_only && i < reply->n_kvs; i++)
-		print_bytes(reply->kvs[i]->value);
-	if (!get.value_only && !print_encoded(&reply->base))
-		print_range(reply);
+	if (decoder != NULL && (get.keys_only || get.count_only))
+		ctl_fail(EXIT_BAD_ARGS, "--decoder cannot be used with --keys-only or --count-only");
+	reply = *(Etcdserverpb__RangeResponse *) ctl_call(&range_method, &request->base);
+	for (size_t i = 0; ctl.format == OUTPUT_SIMPLE && i < reply.n_kvs && !ferror(stdout); i++)
+	{
+		const void *mark = ctl_mark();
+		const Mvccpb__KeyValue *kv =
+			decoder != NULL ? decoded_kv(decoder, reply.kvs[i]) : reply.kvs[i];
+
+		if (!get.value_only)
+			print_bytes(kv->key);
+		print_bytes(kv->value);
+		ctl_release(mark);
+	}
+	for (size_t i = 0; ctl.format != OUTPUT_SIMPLE && decoder != NULL && i < reply.n_kvs; i++)
+		append(&decoded, decoded_kv(decoder, reply.kvs[i]));
+	if (decoded.count > 0)
+		reply.kvs = (Mvccpb__KeyValue **) decoded.items;
+	if (ctl.format != OUTPUT_SIMPLE && !print_encoded(&reply.base))
+		print_range(&reply);
+	decoder_finish();
 	return 0;
 }
 
@@ -656,6 +677,8 @@ parse_operation(const char *line)
 	reset_kv_flags();
 	if (!options_parse(&argc, argv, flags, NULL, &why))
 		ctl_fail(EXIT_INVALID_INPUT, "invalid txn request: %s (%s)", line, why);
+	if (get.decoder != NULL)
+		ctl_fail(EXIT_INVALID_INPUT, "invalid txn request: %s (txn has no --decoder)", line);
 	if (flags == range_flags)
 	{
 		op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;

@@ -23,6 +23,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/snapshot.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshotlist.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshotsave.o
 RUSDCTL_OBJS += src/bin/rusdctl/snapshotstream.o
+RUSDCTL_OBJS += src/bin/rusdctl/decoder.o
 RUSDCTL_OBJS += src/bin/rusdctl/decompress.o
 RUSDCTL_OBJS += src/bin/rusdctl/supervise.o
 RUSDCTL_OBJS += src/bin/rusdctl/support.o

@@ -68,9 +68,12 @@ read_process_ids(const char *name, pid_t *pid, pid_t *parent)
 		   sscanf(name_end, ") %*c %d", parent) == 1;
 }
 
-/* Adds all descendants of this process.  Returns false if /proc does not show its PID namespace. */
+/*
+ * Adds the descendants of the family, and those of the process `adopter`.  Returns false if /proc
+ * does not show our PID namespace.
+ */
 static bool
-family_complete(Descendant **family)
+family_complete(Descendant **family, pid_t adopter)
 {
 	const struct dirent *entry;
 	pid_t pid, parent;
@@ -84,7 +87,7 @@ family_complete(Descendant **family)
 		has_grown = false;
 		while ((entry = readdir(processes)) != NULL)
 			if (read_process_ids(entry->d_name, &pid, &parent) && !family_has(*family, pid) &&
-				(parent == getpid() || family_has(*family, parent)))
+				(parent == adopter || family_has(*family, parent)))
 			{
 				family_add(family, pid);
 				has_grown = true;
@@ -92,6 +95,17 @@ family_complete(Descendant **family)
 	}
 	closedir(processes);
 	return true;
+}
+
+void
+kill_family(pid_t program)
+{
+	Descendant *family = NULL;
+
+	family_add(&family, program);
+	(void) family_complete(&family, program);
+	for (; family != NULL; family = family->next)
+		(void) kill(family->pid, SIGKILL);
 }
 
 /* Prints only at the end, because standard error may block, or be a pipe to a stopped process. */
@@ -103,7 +117,7 @@ terminate_family(pid_t program)
 	bool is_complete;
 
 	family_add(&family, program);
-	is_complete = family_complete(&family);
+	is_complete = family_complete(&family, getpid());
 	for (const Descendant *one = family; one != NULL; one = one->next)
 		if (kill(one->pid, SIGTERM) != 0 && errno != ESRCH)
 			refused = one->pid;
@@ -142,7 +156,7 @@ supervisor_main(char *const *argv, int lifeline, const char **error)
 	/* With another name, it also survives "killall rusdctl". */
 	(void) prctl(PR_SET_NAME, "lock-supervisor", 0, 0, 0);
 	(void) prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-	if (!program_start(&program, argv, SIGTERM, error))
+	if (!program_start(&program, argv, NULL, SIGTERM, error))
 		return EXIT_ERROR;
 	fds[0].fd = program.fd;
 	while (!program_has_ended(&program))

@@ -14,5 +14,7 @@
  * interrupt_fd() first.
  */
 extern int supervise(char *const *argv, int lifeline, const char **error, bool *has_ended);
+/* Kills a child of this process with its descendants. */
+extern void kill_family(pid_t program);
 
 #endif /* RUSDCTL_SUPERVISE_H */

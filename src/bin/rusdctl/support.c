@@ -423,15 +423,17 @@ lowered(const char *words)
 
 /* Runs in the child.  Returns only on failure, with errno set. */
 static void
-program_exec(char *const *argv, int death_signal, pid_t parent)
+program_exec(char *const *argv, const int *stdio, int death_signal, pid_t parent)
 {
-	int input = open("/dev/null", O_RDONLY);
+	int input = stdio != NULL ? stdio[0] : open("/dev/null", O_RDONLY);
 	sigset_t none;
 
 	if (input < 0 || dup2(input, STDIN_FILENO) < 0)
 		return;
 	if (input != STDIN_FILENO)
 		close(input);
+	if (stdio != NULL && (dup2(stdio[1], STDOUT_FILENO) < 0 || dup2(stdio[2], STDERR_FILENO) < 0))
+		return;
 	/* rusdctl ignores SIGPIPE.  Without this line, the program that it starts would do so too. */
 	(void) signal(SIGPIPE, SIG_DFL);
 	if (death_signal != 0)
@@ -447,7 +449,7 @@ program_exec(char *const *argv, int death_signal, pid_t parent)
 
 /* Returns 0 or an errno.  posix_spawn() cannot set a parent-death signal. */
 static int
-program_spawn(Program *program, char *const *argv, int death_signal)
+program_spawn(Program *program, char *const *argv, const int *stdio, int death_signal)
 {
 	pid_t parent = getpid();
 	int ends[2], rc = 0;
@@ -457,7 +459,7 @@ program_spawn(Program *program, char *const *argv, int death_signal)
 	program->pid = fork_process(OUTLIVES_PARENT);
 	if (program->pid == 0)
 	{
-		program_exec(argv, death_signal, parent);
+		program_exec(argv, stdio, death_signal, parent);
 		rc = errno;
 		(void) !write(ends[1], &rc, sizeof(rc));
 		_exit(EXIT_ERROR);
@@ -472,7 +474,8 @@ program_spawn(Program *program, char *const *argv, int death_signal)
 }
 
 bool
-program_start(Program *program, char *const *argv, int death_signal, const char **error)
+program_start(Program *program, char *const *argv, const int *stdio, int death_signal,
+			  const char **error)
 {
 	sigset_t child;
 	int rc;
@@ -486,7 +489,7 @@ program_start(Program *program, char *const *argv, int death_signal, const char 
 	program->fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (program->fd < 0)
 		ctl_fail(EXIT_ERROR, "could not wait for %s: %s", argv[0], strerror(errno));
-	rc = program_spawn(program, argv, death_signal);
+	rc = program_spawn(program, argv, stdio, death_signal);
 	if (rc != 0)
 	{
 		close(program->fd);

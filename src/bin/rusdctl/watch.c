@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "ctl.h"
+#include "decoder.h"
 #include "watcher.h"
 
 /* ==== watches ==== */
@@ -381,10 +382,12 @@ static struct
 {
 	int64_t revision;
 	bool interactive, prefix, prev_kv, progress;
+	const char *decoder;
 	char **program; /* NULL: none */
 } asked;
 
 Flag watch_flags[] = {
+	{"decoder", FLAG_TEXT, &asked.decoder, DECODER_HELP},
 	{"interactive", FLAG_BOOL, &asked.interactive,
 	 "read lines \"watch [OPTIONS] KEY...\" and \"progress\"", .letter = 'i'},
 	{"prefix", FLAG_BOOL, &asked.prefix, "select all keys with the prefix KEY"},
@@ -447,6 +450,7 @@ make_watch(int argc, char **argv, const char **error)
 	watch->request.prev_kv = asked.prev_kv;
 	watch->request.progress_notify = asked.progress;
 	watch->program = asked.program;
+	watch->decoder = decoder_of(asked.decoder);
 	return watch;
 }
 
@@ -473,11 +477,23 @@ print_go_json(const Etcdserverpb__WatchResponse *r)
 	puts("}");
 }
 
+static Mvccpb__Event *
+decoded_event(char *const *decoder, const Mvccpb__Event *event)
+{
+	Mvccpb__Event *copy = memcpy(ctl_alloc(sizeof(*event)), event, sizeof(*event));
+
+	copy->prev_kv = event->prev_kv != NULL ? decoded_kv(decoder, event->prev_kv) : NULL;
+	copy->kv =
+		decoded_kv(event->type == MVCCPB__EVENT__EVENT_TYPE__PUT ? decoder : NULL, event->kv);
+	return copy;
+}
+
 static void
 print_news(const WatchNews *news)
 {
 	Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
 	Etcdserverpb__WatchResponse r = *news->answer;
+	List decoded = {0};
 
 	if (news->over != NULL)
 		ctl_complain("watch was canceled (%s)", news->over);
@@ -491,6 +507,10 @@ print_news(const WatchNews *news)
 		r = (Etcdserverpb__WatchResponse) ETCDSERVERPB__WATCH_RESPONSE__INIT;
 	r.canceled = news->over != NULL;
 	r.header = r.header != NULL ? r.header : &none;
+	for (size_t i = 0; news->watch->decoder != NULL && i < r.n_events; i++)
+		append(&decoded, decoded_event(news->watch->decoder, r.events[i]));
+	if (decoded.count > 0)
+		r.events = (Mvccpb__Event **) decoded.items;
 	if (ctl.format == OUTPUT_JSON)
 		print_go_json(&r);
 	else if (ctl.format == OUTPUT_PROTOBUF)
@@ -529,7 +549,7 @@ run_program(char **argv, const Etcdserverpb__WatchResponse *r, const Mvccpb__Eve
 		if (putenv(ctl_printf("%s=%s", names[i], values[i])) != 0)
 			ctl_fail(EXIT_ERROR, "out of memory");
 	}
-	if (program_start(&program, argv, 0, &error) && program_end(&program, &error) == 0)
+	if (program_start(&program, argv, NULL, 0, &error) && program_end(&program, &error) == 0)
 	{
 		for (size_t i = 0; i < lengthof(names); i++)
 			unsetenv(names[i]);
@@ -590,7 +610,7 @@ watch_take_line(void)
 }
 
 static void
-watch_obey(const char *line)
+watch_obey(const char *line, const char *decoder)
 {
 	List words = {0};
 	const char *error;
@@ -613,6 +633,7 @@ watch_obey(const char *line)
 		return;
 	}
 	memset(&asked, 0, sizeof(asked));
+	asked.decoder = decoder;
 	argc = (int) words.count - 1;
 	if (!options_parse(&argc, (char **) words.items + 1, watch_flags, NULL, &error))
 		ctl_fail(EXIT_BAD_ARGS, "%s", error);
@@ -630,8 +651,10 @@ does_not_return static void
 converse(void)
 {
 	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+	const char *decoder = asked.decoder;
 	WatchNews news;
 
+	(void) decoder_of(decoder);
 	ctl_know_password(&ctl.access);
 	for (;;)
 	{
@@ -640,7 +663,7 @@ converse(void)
 		while (watcher_next(&news, &input, 1))
 			watch_tell(&news);
 		while ((line = watch_take_line()) != NULL)
-			watch_obey(line);
+			watch_obey(line, decoder);
 	}
 }
 

@@ -40,6 +40,7 @@ typedef struct Watch
 	Etcdserverpb__WatchCreateRequest request;
 	/* The program that watch.c runs for each event, or NULL.  watch.c does not use this field. */
 	char **program;
+	char **decoder; /* of the command watch, or NULL */
 	WatchState state;
 	int64_t id; /* id that the server has given to the watch on the present stream */
 	struct Watch *next;

@@ -741,7 +741,7 @@ stop_members(const char *command)
 	Program program;
 
 	cutover.is_stopping = true;
-	if (program_start(&program, argv, 0, &why))
+	if (program_start(&program, argv, NULL, 0, &why))
 	{
 		wait_fds[0].fd = program.fd;
 		while (poll(wait_fds, lengthof(wait_fds), -1) < 0 && errno == EINTR)

@@ -9,6 +9,7 @@
 #include "../../common/jsontext.h"
 #include "../advise.h"
 #include "../ctl.h"
+#include "../decoder.h"
 #include "../remotearchive.h"
 #include "../timeoption.h"
 #include "bursts.h"
@@ -21,13 +22,14 @@
 #define ROUTINE_MS 10000
 /* JSON summarizes this many of the last bursts, after the changes. */
 #define BURSTS_KEPT 1000
-#define FILTER_OPTIONS "since until after-revision until-revision deletes-only values expand"
+#define FILTER_OPTIONS                                                                             \
+	"since until after-revision until-revision deletes-only values expand decoder diff"
 
 static struct
 {
-	const char *pattern, *since, *until, *snapshot, *archive;
+	const char *pattern, *since, *until, *snapshot, *archive, *decoder;
 	int64_t after_revision, until_revision;
-	bool prefix, all, values, deletes_only, expand, skip_hash_check;
+	bool prefix, all, values, diff, deletes_only, expand, skip_hash_check;
 } given;
 
 Flag history_flags[] = {
@@ -42,6 +44,8 @@ Flag history_flags[] = {
 	{"until-revision", FLAG_INT, &given.until_revision, "omit changes after this revision"},
 	{"deletes-only", FLAG_BOOL, &given.deletes_only, "omit puts"},
 	{"values", FLAG_BOOL, &given.values, "show each new value, and the last one of a deleted key"},
+	{"decoder", FLAG_TEXT, &given.decoder, DECODER_HELP},
+	{"diff", FLAG_BOOL, &given.diff, "show each change as a unified diff of the values"},
 	{"expand", FLAG_BOOL, &given.expand, "list each key of a burst of deletes"},
 	{"snapshot", FLAG_TEXT, &given.snapshot,
 	 "snapshot file to read instead of the cluster; with --archive, the base backup"},
@@ -63,6 +67,7 @@ typedef struct History
 {
 	bool is_one_key;
 	bool summarizes;
+	char **decoder; /* NULL: none */
 	uint64_t changes;
 	uint64_t untimed_changes;
 
@@ -101,23 +106,63 @@ line_start(uint64_t wall_ms, int64_t revision, bool is_delete)
 					  is_delete ? "DELETE" : "PUT");
 }
 
+/* Returns false if the decoder has failed.  The value then stays as it is stored. */
+static bool
+decode_version(const History *history, RecordKeyValue *kv)
+{
+	return history->decoder == NULL ||
+		   decode(history->decoder, kv->key, kv->mod_revision, &kv->value);
+}
+
+/* A decoded value begins on a line of its own. */
+static const char *
+value_text(const History *history, RecordKeyValue kv, const char *lead)
+{
+	if (!decode_version(history, &kv) || history->decoder == NULL || ctl.hex)
+		return ctl_printf("  %s%s%s", lead, *lead != '\0' ? " " : "", bytes_text(kv.value));
+	return ctl_printf("%s%s\n%s", *lead != '\0' ? "  " : "", lead, printable_lines(kv.value));
+}
+
+/* Returns the lines of the diff without the final newline, or "" if the values are equal. */
+static const char *
+diff_text(const History *history, const KeyChange *change)
+{
+	RecordKeyValue before = change->previous, after = change->kv;
+	const char *from = before.version != 0 ? ctl_printf("revision %" PRId64, before.mod_revision)
+					   : change->is_delete || after.version > 1 ? "unknown (compacted)"
+																: "/dev/null";
+	Bytes hunks;
+
+	/* A stored value cannot be compared with a decoded one. */
+	if ((before.version != 0 && !decode_version(history, &before)) ||
+		(!change->is_delete && !decode_version(history, &after)))
+		before = change->previous;
+	hunks = diff_hunks(after.key, change->revision, before.value, after.value);
+	if (hunks.length == 0)
+		return "";
+	return ctl_printf("--- %s\n+++ %s\n%s", from,
+					  change->is_delete ? "/dev/null"
+										: ctl_printf("revision %" PRId64, change->revision),
+					  printable_lines(hunks));
+}
+
 static const char *
 change_line(const History *history, const KeyChange *change)
 {
 	/* For one key, the earlier lines show all values but the one before the first change. */
 	bool shows_previous = change->is_delete ||
 						  (history->is_one_key && history->changes == 0 && change->kv.version > 1);
-	const char *value = "", *previous = "";
+	const char *value = "", *previous = "", *diff = given.diff ? diff_text(history, change) : "";
 
 	if (given.values && !change->is_delete)
-		value = ctl_printf("  %s", bytes_text(change->kv.value));
+		value = value_text(history, change->kv, "");
 	if (given.values && shows_previous)
-		previous = ctl_printf("  was %s", change->previous.version != 0
-											  ? bytes_text(change->previous.value)
-											  : "unknown (compacted)");
-	return ctl_printf("%s%s%s%s\n",
-					  line_start(change->wall_ms, change->revision, change->is_delete),
-					  bytes_text(change->kv.key), value, previous);
+		previous = change->previous.version != 0 ? value_text(history, change->previous, "was")
+												 : "  was unknown (compacted)";
+	return ctl_printf(
+		"%s%s%s%s%s%s%s\n", line_start(change->wall_ms, change->revision, change->is_delete),
+		bytes_text(change->kv.key), value, *value == '\n' && *previous != '\0' ? "\n" : "",
+		previous, *diff != '\0' ? "\n" : "", diff);
 }
 
 static void
@@ -150,6 +195,13 @@ print_json_bytes(const char *name, Bytes bytes)
 }
 
 static void
+print_json_value(const History *history, const char *name, RecordKeyValue kv)
+{
+	(void) decode_version(history, &kv);
+	print_json_bytes(name, kv.value);
+}
+
+static void
 print_json_change(const History *history, const KeyChange *change)
 {
 	printf("%s\n{\"revision\":%" PRId64, history->changes == 0 ? "{\"changes\":[" : ",",
@@ -160,9 +212,14 @@ print_json_change(const History *history, const KeyChange *change)
 	if (!change->is_delete)
 		printf(",\"version\":%" PRId64 ",\"lease\":%" PRId64, change->kv.version, change->kv.lease);
 	if (given.values && !change->is_delete)
-		print_json_bytes("value", change->kv.value);
+		print_json_value(history, "value", change->kv);
 	if (given.values && change->previous.version != 0)
-		print_json_bytes("previous_value", change->previous.value);
+		print_json_value(history, "previous_value", change->previous);
+	if (given.diff)
+	{
+		fputs(",\"diff\":", stdout);
+		print_json_text(diff_text(history, change));
+	}
 	putchar('}');
 }
 
@@ -473,12 +530,14 @@ run_history(int argc, char **argv)
 						 .after_revision = given.after_revision,
 						 .until_revision = given.until_revision,
 						 .deletes_only = given.deletes_only,
-						 .wants_previous = given.values,
+						 .wants_previous = given.values || given.diff || given.decoder != NULL,
 						 .shows_times = true,
 						 .take = take_change,
 						 .arg = &history};
 
 	check_history_options(argc);
+	history.decoder = decoder_of(given.decoder);
+	given.values |= history.decoder != NULL && !given.diff;
 	selection = given.all ? selection_of_arguments(1, &(char *){ctl_alloc(1)}, true, NULL)
 						  : selection_of_arguments(argc, argv, given.prefix, given.pattern);
 	query.since_ms = given.since != NULL ? time_option("since", given.since).first_ms : 0;
@@ -488,7 +547,7 @@ run_history(int argc, char **argv)
 	if (given.snapshot == NULL && given.archive == NULL && remote_archive == NULL)
 		set_cluster();
 	history.is_one_key = selection.range_end.length == 0;
-	history.summarizes = ctl.format == OUTPUT_SIMPLE && !given.expand && !given.values;
+	history.summarizes = ctl.format == OUTPUT_SIMPLE && !given.expand && !query.wants_previous;
 	history.bursts = ctl_alloc(BURSTS_KEPT * sizeof(Burst));
 	history.run = ctl_alloc(RUN_ITEMS_MAX * sizeof(Deletion));
 	history.held_end = &history.held;
@@ -501,5 +560,6 @@ run_history(int argc, char **argv)
 	if (reach.has_gap)
 		ctl_fail(EXIT_INTERRUPTED, "the list has a gap before revision %" PRId64,
 				 reach.first_revision);
+	decoder_finish();
 	return 0;
 }

@@ -596,6 +596,192 @@ a_page_that_has_changed_on_the_disk_is_not_sent(void **state)
 	transfer_receive_destroy(receive);
 }
 
+/* A source whose pages are only on disk, so that it knows none of their births. */
+static void
+make_cold_source(Node *source, SimDisk *disk, uint64_t keys)
+{
+	make_source(source, disk);
+	for (uint64_t key = 60; key < keys; key++)
+	{
+		assert_int_equal(put(source, key, key, key % 7 == 0 ? 7000 : 1500), RUSD_OK);
+		assert_int_equal(commit(source), RUSD_OK);
+	}
+	assert_int_equal(checkpoint(source), RUSD_OK);
+	restart(source, 1);
+	assert_int_equal(commit(source), RUSD_OK);
+	source->shm->layout.cached_count = 0;
+}
+
+static uint64_t
+pages_in_state(const Node *node, PageState state)
+{
+	uint64_t count = 0;
+
+	for (uint64_t page = 0; page < node->shm->layout.frame_count; page++)
+		count += atomic_load(&node->shm->page_meta[page].state) == state;
+	return count;
+}
+
+/* [pagecache-19] The map has neither pages that died before its root, nor those born after it. */
+static void
+pages_are_read_once_in_runs_and_sent_at_once(void **state)
+{
+	Pair *pair = *state;
+	Node *source = &pair->source;
+	Node *target = &pair->target;
+	const TransferHeader *header;
+	TransferReceive *receive;
+	TransferSend *send;
+	TransferBase base;
+	uint64_t reads;
+	uint64_t absent;
+	size_t length;
+	Status status;
+
+	make_cold_source(source, pair->disks[0], 900);
+	make_target(target, pair->disks[1], 8);
+	assert_int_equal(put_many(source, 0, 20, 1), RUSD_OK);
+	assert_int_equal(commit(source), RUSD_OK);
+	assert_int_equal(transfer_receive_create(target->shm, target->fs, &receive), RUSD_OK);
+	send = send_lacking(source, receive, &base);
+	assert_int_equal(put_many(source, 10, 30, 2), RUSD_OK);
+	assert_int_equal(commit(source), RUSD_OK);
+	reads = source->disk->reads;
+	absent = pages_in_state(source, PAGE_ABSENT);
+	assert_true(absent > 100);
+	while ((status = transfer_send_next(send, chunk_buffer, CHUNK_BYTES, &length)) == RUSD_OK)
+		assert_int_equal(transfer_receive_chunk(receive, chunk_buffer, length), RUSD_OK);
+	assert_int_equal(status, RUSD_END);
+	assert_int_equal(transfer_receive_finish(receive, &header), RUSD_OK);
+	assert_true(source->disk->reads - reads <= header->root.pages_end / (PAGE_RUN_MAX / 2));
+	assert_int_equal(pages_in_state(source, PAGE_ABSENT), absent);
+	transfer_send_destroy(send);
+	transfer_receive_destroy(receive);
+}
+
+/* Turns a page into a valid one of another birth, as a lost write leaves it, or back again. */
+static void
+toggle_birth(Node *node, uint64_t number)
+{
+	SimInode *file = sim_disk_inode(node->disk, "data.0");
+	PageHeader *page = (PageHeader *) (file->live + page_offset(number));
+
+	page->birth ^= 1;
+	page->crc = page_checksum(page);
+}
+
+/* Returns the first unread page from `number` on that toggle_birth() leaves plausible, or PAGE_NONE. */
+static uint64_t
+next_unread(Node *node, uint64_t number)
+{
+	const SimInode *file = sim_disk_inode(node->disk, "data.0");
+	RootState root;
+
+	shm_root_read(node->shm, &root);
+	for (; page_whole(number) < root.pages_end; number++)
+	{
+		const PageHeader *page = (const PageHeader *) (file->live + page_offset(number));
+
+		if (page_is_absent(node->shm, number) && page->birth > 1 && page->birth < root.number)
+			return number;
+	}
+	return PAGE_NONE;
+}
+
+/* [transfer-6] Each page in turn: a leaf, an inner page, part of a chain, or a half. */
+static void
+a_lost_write_is_found_before_the_stream_ends(void **state)
+{
+	Pair *pair = *state;
+	Node *source = &pair->source;
+	Node *target = &pair->target;
+	uint64_t number = node_uses_halves ? PAGE_HALF : 0;
+	uint64_t tried = 0;
+
+	make_cold_source(source, pair->disks[0], 120);
+	make_target(target, pair->disks[1], 8);
+	for (; (number = next_unread(source, number)) != PAGE_NONE; number++, tried++)
+	{
+		const TransferHeader *header;
+		TransferReceive *receive;
+		TransferSend *send;
+		TransferBase base;
+
+		toggle_birth(source, number);
+		assert_int_equal(transfer_receive_create(target->shm, target->fs, &receive), RUSD_OK);
+		send = send_lacking(source, receive, &base);
+		assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_DAMAGED);
+		assert_int_equal(transfer_receive_finish(receive, &header), RUSD_AGAIN);
+		assert_int_equal(settle(source), RUSD_OK);
+		assert_int_equal(atomic_load(&page_meta_of(source->shm, number)->state), PAGE_BROKEN);
+		transfer_send_destroy(send);
+		transfer_receive_destroy(receive);
+		toggle_birth(source, number);
+		assert_int_equal(source->fs->unlink(source->fs, CORRUPT_FILE), 0);
+		restart(source, 1);
+		assert_int_equal(commit(source), RUSD_OK);
+	}
+	assert_true(tried > 5);
+}
+
+/* [transfer-6] The disk returns an old page only once.  A later stream would leave that page out. */
+static void
+a_page_that_was_misread_once_is_not_installed(void **state)
+{
+	Pair *pair = *state;
+	Node *source = &pair->source;
+	Node *target = &pair->target;
+	const TransferHeader *header;
+	TransferReceive *receive;
+	TransferSend *send;
+	TransferBase base;
+	uint64_t number;
+	uint64_t total;
+
+	make_cold_source(source, pair->disks[0], 300);
+	make_target(target, pair->disks[1], 8);
+	assert_int_equal(transfer_receive_create(target->shm, target->fs, &receive), RUSD_OK);
+	send = send_lacking(source, receive, &base);
+	number = next_unread(source, 0);
+	toggle_birth(source, number);
+	while (transfer_send_progress(send, &total) <= number * PAGE_BYTES)
+		assert_int_equal(move_chunks(send, receive, 1), RUSD_OK);
+	toggle_birth(source, number);
+	assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_DAMAGED);
+	for (int round = 0; round < 2; round++)
+	{
+		transfer_send_destroy(send);
+		send = send_lacking(source, receive, &base);
+		assert_true((base.below > number) == (round == 0));
+		assert_int_equal(move_chunks(send, receive, UINT64_MAX), RUSD_END);
+		assert_int_equal(transfer_receive_finish(receive, &header),
+						 round == 0 ? RUSD_DAMAGED : RUSD_OK);
+	}
+	transfer_send_destroy(send);
+	transfer_receive_destroy(receive);
+}
+
+static void
+a_page_that_no_tree_reaches_prevents_no_transfer(void **state)
+{
+	Pair *pair = *state;
+	Node *source = &pair->source;
+	PageMeta *meta;
+	RootState root;
+	uint64_t index;
+	uint64_t term;
+
+	make_cold_source(source, pair->disks[0], 120);
+	make_target(&pair->target, pair->disks[1], 8);
+	shm_root_read(source->shm, &root);
+	meta = page_meta_of(source->shm, root.keys.page);
+	assert_int_equal(put_many(source, 0, 3, 1), RUSD_OK);
+	assert_int_equal(commit(source), RUSD_OK);
+	assert_true(atomic_exchange(&meta->death, 0) > root.number);
+	assert_int_equal(receive_from(source, &pair->target, &index, &term), RUSD_OK);
+	assert_int_equal(pages_in_state(source, PAGE_ABSENT), 0);
+}
+
 /* A map that tells of more or of less than what is sent is no snapshot. */
 static void
 a_map_that_is_not_true_is_refused(void **state)
@@ -1043,6 +1229,10 @@ main(void)
 		PAIR_TEST(a_page_that_does_not_belong_is_refused),
 		PAIR_TEST(a_map_that_is_not_true_is_refused),
 		PAIR_TEST(a_page_that_has_changed_on_the_disk_is_not_sent),
+		PAIR_TEST(pages_are_read_once_in_runs_and_sent_at_once),
+		PAIR_TEST(a_lost_write_is_found_before_the_stream_ends),
+		PAIR_TEST(a_page_that_was_misread_once_is_not_installed),
+		PAIR_TEST(a_page_that_no_tree_reaches_prevents_no_transfer),
 		cmocka_unit_test(chunks_are_packed),
 		PAIR_TEST(readers_of_the_old_state_end_first),
 		PAIR_TEST(a_checkpoint_under_way_comes_first),

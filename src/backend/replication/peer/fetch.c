@@ -164,7 +164,8 @@ peer_fetch_on_message(void *arg, const uint8_t *data, size_t length)
 	if (fetch->status != RUSD_OK)
 		return;
 	work_report_progress(my_area, WORK_SNAPSHOT_FETCH, clock_os.monotonic_ns(&clock_os),
-						 transfer_receive_offset(fetch->receive), 0);
+						 transfer_receive_offset(fetch->receive),
+						 transfer_receive_length(fetch->receive));
 	fetch->status = transfer_receive_finish(fetch->receive, &header);
 	fetch->is_whole = fetch->status == RUSD_OK;
 	if (fetch->status == RUSD_AGAIN)
@@ -198,15 +199,24 @@ acknowledge(Fetch *fetch)
 		(void) peer_wire_flush(&fetch->wire);
 }
 
-/* A disk that has corrupted data must prove that it holds the new file before the old one goes. */
+/*
+ * A disk that has corrupted data must prove that it holds the new file before the old one goes.  Except
+ * in a repair, the sender still waits, and its pings need answers.
+ */
 static Status
 verify(Fetch *fetch)
 {
+	PeerWire *wire = &fetch->wire;
 	Status status = RUSD_AGAIN;
 
 	INJECT("transfer-before-verify");
-	while (status == RUSD_AGAIN && !stop_requested)
+	while (status == RUSD_AGAIN && !stop_requested &&
+		   (fetch->repair == 0 || peer_fetch_is_wanted(fetch)))
+	{
 		status = transfer_receive_verify(fetch->receive);
+		if (fetch->repair == 0 && !wire->is_lost)
+			peer_wire_wait(wire, peer_wire_flush(wire), 0, WAIT_EVENT_TRANSFER_RECEIVE);
+	}
 	if (status == RUSD_OK)
 		return status;
 	fetch->is_whole = false;
@@ -290,6 +300,7 @@ counted_attempt(Fetch *fetch)
 
 	count_peer(my_area, PEER_RECEIVES_BEGUN, 1);
 	status = attempt(fetch);
+	work_end(my_area);
 	count_peer(my_area, status == RUSD_OK ? PEER_RECEIVES_DONE : PEER_RECEIVES_FAILED, 1);
 	if (status == RUSD_OK)
 	{

@@ -69,50 +69,41 @@ peer_report(const PeerFrame *report, Bytes body)
 }
 
 /*
- * Sends as many chunks as the transfer rate allows now.  After RUSD_OK, call it again later until
- * serve->all is set.
+ * Sends a chunk if the transfer rate and the link allow it.  Only one, because the disk may be slow and
+ * the link must be served.  After RUSD_OK, call it again until serve->all is set.
  */
 static Status
-send_chunks(Serve *serve)
+send_chunk(Serve *serve)
 {
 	uint8_t *chunk = *LARGE_STATIC(uint8_t[PEER_CHUNK_BYTES]);
-	const TransferHeader *header = transfer_send_header(serve->send);
 	uint64_t rate = (uint64_t) config.snapshot_transfer_rate;
+	uint64_t now = clock_os.monotonic_ns(&clock_os);
+	uint64_t total;
+	uint64_t done = transfer_send_progress(serve->send, &total);
+	Bytes packed;
+	size_t length;
+	Status status;
 
-	while (!serve->all && net_link_unsent(serve->wire->link) < UNSENT_MAX)
-	{
-		uint64_t now = clock_os.monotonic_ns(&clock_os);
-		Bytes packed;
-		size_t length;
-		Status status;
-
-		if (bucket_debt(&serve->bucket, now) > 0)
-			break;
-		status = transfer_send_next(serve->send, chunk, PEER_CHUNK_BYTES, &length);
-		serve->all = status == RUSD_END;
-		if (status == RUSD_AGAIN || status == RUSD_END)
-			continue;
-		if (status == RUSD_OK)
-			status = transfer_pack(serve->pack, (Bytes){chunk, length}, &packed);
-		if (status == RUSD_OK)
-			status = net_link_put(serve->wire->link, &packed, 1);
-		if (status != RUSD_OK)
-			return status;
-		if (serve->bytes == 0)
-			log_info("sending a snapshot to a peer", LOG_ID("remote-peer-id", serve->to),
-					 LOG_UNSIGNED("index", header->root.applied_index),
-					 LOG_UNSIGNED("pages", header->page_count),
-					 LOG_UNSIGNED("pages-spared", transfer_send_skipped_pages(serve->send)));
-		serve->bytes += length;
-		serve->packed += packed.length;
-		now = clock_os.monotonic_ns(&clock_os);
-		work_report_progress(my_area, WORK_SNAPSHOT_SEND, now, serve->bytes,
-							 header->page_count * PAGE_BYTES);
-		if (rate > 0)
-			bucket_take(&serve->bucket, now, BURST_NS,
-						Max(packed.length, length / PACKED_LEAST) * UINT64_C(1000000000) / rate,
-						INT64_MAX);
-	}
+	work_report_progress(my_area, WORK_SNAPSHOT_SEND, now, done, total);
+	if (serve->all || net_link_unsent(serve->wire->link) >= UNSENT_MAX ||
+		bucket_debt(&serve->bucket, now) > 0)
+		return RUSD_OK;
+	status = transfer_send_next(serve->send, chunk, PEER_CHUNK_BYTES, &length);
+	serve->all = status == RUSD_END;
+	if (status == RUSD_AGAIN || status == RUSD_END)
+		return RUSD_OK;
+	if (status == RUSD_OK)
+		status = transfer_pack(serve->pack, (Bytes){chunk, length}, &packed);
+	if (status == RUSD_OK)
+		status = net_link_put(serve->wire->link, &packed, 1);
+	if (status != RUSD_OK)
+		return status;
+	serve->bytes += length;
+	serve->packed += packed.length;
+	if (rate > 0)
+		bucket_take(&serve->bucket, clock_os.monotonic_ns(&clock_os), BURST_NS,
+					Max(packed.length, length / PACKED_LEAST) * UINT64_C(1000000000) / rate,
+					INT64_MAX);
 	return RUSD_OK;
 }
 
@@ -188,10 +179,14 @@ peer_serve(PeerWire *wire, const PeerHello *hello, const bool *received, const b
 	{
 		const TransferHeader *header = transfer_send_header(serve.send);
 
+		log_info("sending a snapshot to a peer", LOG_ID("remote-peer-id", serve.to),
+				 LOG_UNSIGNED("index", header->root.applied_index),
+				 LOG_UNSIGNED("pages", header->page_count),
+				 LOG_UNSIGNED("pages-spared", transfer_send_skipped_pages(serve.send)));
 		/* The other side says when it has received everything. */
 		while (status == RUSD_OK && !*received)
 		{
-			status = send_chunks(&serve);
+			status = send_chunk(&serve);
 			if (status == RUSD_OK && (!wait_a_while(&serve) || *has_ended) && !*received)
 				status = RUSD_CONNECTION_LOST;
 			else if (status == RUSD_OK && stop_requested && !*received)

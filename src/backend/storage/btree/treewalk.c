@@ -118,3 +118,72 @@ tree_walk_next(TreeWalk *walk, const PageHeader **page)
 	*page = &tree->header;
 	return RUSD_OK;
 }
+
+/* ---- checking pointers without a walk ---- */
+
+#define OVERFLOW_LEVEL TREE_DEPTH_MAX
+
+/* Two rounds of SplitMix64's multiply and shift. */
+uint64_t
+tree_pointer_hash(uint64_t number, uint64_t birth)
+{
+	uint64_t hash = number * UINT64_C(0x9e3779b97f4a7c15);
+
+	hash = ((hash ^ hash >> 30) + birth) * UINT64_C(0xbf58476d1ce4e5b9);
+	hash = (hash ^ hash >> 27) * UINT64_C(0x94d049bb133111eb);
+	return hash ^ hash >> 31;
+}
+
+/* A pointer to a chain also adds the chain's length, and each of its pages subtracts its bytes. */
+static uint64_t
+pointer_balance(uint64_t number, uint64_t birth, uint64_t level, uint64_t bytes)
+{
+	return number == PAGE_NONE ? 0 : tree_pointer_hash(number, birth) * (2 * level + 1) + bytes;
+}
+
+static uint64_t
+cell_balance(const TreePage *page, uint32_t position)
+{
+	const InnerCell *inner;
+	TreeCell cell;
+	CellKey key;
+
+	if (page_is_leaf(page))
+	{
+		leaf_cell_view(page_span(page, position), &cell);
+		return pointer_balance(cell.key_overflow_page, cell.key_overflow_birth, OVERFLOW_LEVEL,
+							   cell.key_length - cell.key_inline.length) +
+			   pointer_balance(cell.value_overflow_page, cell.value_overflow_birth, OVERFLOW_LEVEL,
+							   cell.value_length - cell.value_inline.length);
+	}
+	inner = inner_cell(page, position);
+	inner_key(inner, &key);
+	return pointer_balance(key.page, key.birth, OVERFLOW_LEVEL, key.length - key.inline_length) +
+		   pointer_balance(inner->child, inner->birth, page->level - 1u, 0);
+}
+
+uint64_t
+tree_page_balance(const PageHeader *page)
+{
+	const OverflowPage *overflow = (const OverflowPage *) page;
+	const TreePage *tree = (const TreePage *) page;
+	uint64_t balance = 0;
+
+	if (page->kind == PAGE_OVERFLOW)
+		return pointer_balance(overflow->next, overflow->next_birth, OVERFLOW_LEVEL, 0) -
+			   pointer_balance(page->number, page->birth, OVERFLOW_LEVEL, page->used);
+	for (uint32_t i = 0; i < page->used; i++)
+		balance += cell_balance(tree, i);
+	return balance - pointer_balance(page->number, page->birth, tree->level, 0);
+}
+
+Status
+tree_root_add_balance(PageAccess *access, TreeRoot root, uint64_t *balance)
+{
+	uint64_t depth;
+	Status status = tree_depth(access, root, &depth);
+
+	if (status == RUSD_OK)
+		*balance += pointer_balance(root.page, root.birth, depth - 1, 0);
+	return status;
+}

@@ -192,6 +192,66 @@ page_is_awaited(PageAccess *access)
 	return false;
 }
 
+/*
+ * [pagecache-19] A page that the root does not reach may be reused meanwhile.  The order of the loads
+ * ensures that the state or death of that later use comes with its birth, which is above `root`.
+ */
+bool
+page_is_in_root(const Shm *shm, uint64_t number, uint64_t root)
+{
+	const PageMeta *meta = page_meta_of(shm, number);
+	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
+	uint64_t death = atomic_load_explicit(&meta->death, memory_order_acquire);
+	uint64_t birth = atomic_load_explicit(&meta->birth, memory_order_relaxed);
+
+	return state != PAGE_FREE && state != PAGE_SPLIT && birth <= root &&
+		   (death <= birth || death > root);
+}
+
+void
+page_run_read(const Shm *shm, PageRun *run, uint64_t first, uint64_t count)
+{
+	char name[DATA_NAME_BYTES];
+	ssize_t got = 0;
+	RootState root;
+	FileOps *fs;
+	int file;
+
+	Check(count <= PAGE_RUN_MAX);
+	shm_root_read(shm, &root);
+	fs = page_cache_is_scarce(shm, root.pages_end) ? fs_uncached(shm->fs) : shm->fs;
+	data_file_name(name, atomic_load(&shm->root->data_generation));
+	if ((file = fs->open(fs, name, O_RDONLY)) >= 0)
+	{
+		got = fs->pread(fs, file, run->bytes, count * PAGE_BYTES, first * PAGE_BYTES);
+		fs->close(fs, file);
+	}
+	run->first = first;
+	run->count = (uint64_t) Max(got, 0) / PAGE_BYTES;
+}
+
+/* A bad copy is no error yet: the page may have been written since, or be intact in the cache. */
+Status
+page_run_get(PageAccess *access, const PageRun *run, uint64_t number, PageIsSane is_sane,
+			 const PageHeader **page)
+{
+	const PageMeta *meta = page_meta_of(access->shm, number);
+	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
+	uint64_t birth = atomic_load_explicit(&meta->birth, memory_order_relaxed);
+
+	if ((state == PAGE_ABSENT || state == PAGE_STORED) &&
+		page_whole(number) - run->first < run->count)
+	{
+		*page = (const PageHeader *) (run->bytes + (page_offset(number) - run->first * PAGE_BYTES));
+		if ((birth == 0 || (*page)->birth == birth) &&
+			page_defect(*page, number, state == PAGE_ABSENT ? is_sane : NULL) == NULL)
+			return RUSD_OK;
+	}
+	if (birth == 0)
+		page_fetch_missed(access, &(PagesMissed){.count = 1, .numbers = {number}});
+	return page_get(access, number, atomic_load(&meta->birth), page);
+}
+
 static void
 mark_stored(Shm *shm, uint64_t number)
 {
@@ -201,9 +261,10 @@ mark_stored(Shm *shm, uint64_t number)
 	if (atomic_load_explicit(&meta->state, memory_order_relaxed) != PAGE_FREE)
 		return;
 	/*
-	 * This page may come from another member.  `birth` and `to_next` may still describe the page
+	 * This page may come from another member.  The other fields may still describe the page
 	 * that had this number before.
 	 */
+	atomic_store_explicit(&meta->death, 0, memory_order_relaxed);
 	atomic_store_explicit(&meta->birth, 0, memory_order_relaxed);
 	atomic_store_explicit(&meta->to_next, 0, memory_order_relaxed);
 	(void) atomic_compare_exchange_strong(&meta->state, &state, PAGE_ABSENT);

@@ -646,6 +646,8 @@ space_free(PageSpace *space, uint64_t number, uint64_t birth)
 		return;
 	}
 	Check(birth < space->root);
+	atomic_store_explicit(&page_meta_of(space->shm, number)->death, space->root,
+						  memory_order_release);
 	dead_add(&space->dead, dead);
 	space->deaths++;
 }

@@ -145,6 +145,7 @@ struct TransferReceive
 	uint64_t unsynced;  /* pages that are written and not synced */
 	bool has_all;       /* all pages have arrived, and the map is as it will be installed */
 	bool finished;
+	uint32_t digest;   /* of the latest chunk */
 	uint64_t verified; /* the pages below this have been read back */
 	/* Tells which pages the file holds from earlier streams.  The sender may leave them out. */
 	TransferBase base;
@@ -244,6 +245,12 @@ uint64_t
 transfer_receive_offset(const TransferReceive *receive)
 {
 	return receive->offset;
+}
+
+uint64_t
+transfer_receive_length(const TransferReceive *receive)
+{
+	return stream_bytes(&receive->incoming->header);
 }
 
 /* ---- checking ---------------------------------------------------------------- */
@@ -639,9 +646,11 @@ transfer_receive_chunk(TransferReceive *receive, const void *chunk, size_t lengt
 		return RUSD_DAMAGED;
 	status = transfer_receive_take_blocks(receive, bytes + head_bytes, head.offset + head_bytes,
 										  head.length - head_bytes);
-	if (status == RUSD_OK)
-		receive->offset += head.length;
-	return status;
+	if (status != RUSD_OK)
+		return status;
+	receive->offset += head.length;
+	receive->digest = head.digest;
+	return RUSD_OK;
 }
 
 /* ---- the end ------------------------------------------------------------------ */
@@ -653,9 +662,20 @@ has_root(const TransferIncoming *incoming, const TreeRoot *root)
 		   (receive_is_used(incoming, root->page) && halves_needed(incoming, root->page) == 0);
 }
 
+static uint64_t
+births_hash(const PageBirths *births, uint64_t page, uint32_t halves)
+{
+	uint64_t sum = halves == 0 ? tree_pointer_hash(page, births->page) : 0;
+
+	for (uint32_t half = 0; half < 2; half++)
+		if ((halves >> half & 1) != 0)
+			sum += tree_pointer_hash(PAGE_HALF + 2 * page + half, births->halves[half]);
+	return sum;
+}
+
 /*
- * Checks that the file has all pages, also those that were not sent.  Sets *end to the highest page
- * number plus 1.
+ * Checks that the file has all pages, also those that were not sent [transfer-6].  Sets *end to the
+ * highest page number plus 1.
  */
 static bool
 is_all_there(const TransferReceive *receive, uint64_t *end)
@@ -663,6 +683,7 @@ is_all_there(const TransferReceive *receive, uint64_t *end)
 	const TransferIncoming *incoming = receive->incoming;
 	const TransferHeader *header = &incoming->header;
 	uint64_t sent = 0;
+	uint64_t sum = 0;
 
 	*end = 0;
 	for (uint64_t page = 0; page < header->root.pages_end; page++)
@@ -674,8 +695,11 @@ is_all_there(const TransferReceive *receive, uint64_t *end)
 		if (!receive_is_used(incoming, page) || birth == 0)
 			return false;
 		sent += !base_has(&header->base, page, birth);
+		sum += births_hash(&receive->births[page], page, halves_needed(incoming, page));
 		*end = page + 1;
 	}
+	if (receive->digest != 0 && receive->digest != stream_digest(sum))
+		return false;
 	return sent == header->page_count && has_root(incoming, &header->root.keys) &&
 		   has_root(incoming, &header->root.revisions) && has_root(incoming, &header->root.system);
 }
@@ -724,7 +748,12 @@ transfer_receive_finish(TransferReceive *receive, const TransferHeader **result)
 	if (!receive->has_all)
 	{
 		if (!is_all_there(receive, &incoming->bits))
+		{
+			/* A stream that builds on these pages would fail again. */
+			receive->next_page = 0;
+			receive->base = (TransferBase){0};
 			return RUSD_DAMAGED;
+		}
 		settle_map(incoming);
 		receive->has_all = true;
 	}

@@ -51,6 +51,13 @@ base_has(const TransferBase *base, uint64_t number, uint64_t birth)
 	return number < base->below && birth <= base->root;
 }
 
+/* TransferChunk.digest, from the sum of tree_pointer_hash() over all pages and halves. */
+static inline uint32_t
+stream_digest(uint64_t sum)
+{
+	return (uint32_t) sum | 1;
+}
+
 /* In send.c.  Computes the checksum of a header. */
 extern uint32_t header_checksum(const TransferHeader *header);
 

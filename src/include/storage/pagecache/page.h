@@ -103,6 +103,8 @@ typedef struct PageMeta
 	 * pages.  0: not known.
 	 */
 	_Atomic int32_t to_next;
+	/* The first root without the page.  If it is not above `birth`, it is left from an earlier use. */
+	_Atomic uint64_t death;
 } PageMeta;
 
 static inline bool
@@ -305,6 +307,9 @@ page_is_resident(const Shm *shm, uint64_t number)
 			   PAGE_RESIDENT;
 }
 
+/* Does this root, which the caller has pinned, reach the page or half?  Reads no page. */
+extern bool page_is_in_root(const Shm *shm, uint64_t number, uint64_t root);
+
 /* Must the pager check this page before anybody can read it? */
 static inline bool
 page_is_absent(const Shm *shm, uint64_t number)
@@ -420,6 +425,27 @@ extern Status pager_create(Shm *shm, FileOps *fs, PageIsSane is_sane, Pager **re
  */
 extern Status pager_step(Pager *pager);
 extern void pager_destroy(Pager *pager);
+
+/* Consecutive pages of the data file in private memory, for a reader in file order. */
+#define PAGE_RUN_MAX 32
+typedef struct PageRun
+{
+	uint64_t first;
+	uint64_t count;
+	alignas(8) uint8_t bytes[PAGE_RUN_MAX * PAGE_BYTES];
+} PageRun;
+
+/*
+ * Reads up to PAGE_RUN_MAX pages of a pinned root at once, past the OS page cache if the data does not
+ * fit there.  The process must be able to open files.  Errors are left to page_run_get().
+ */
+extern void page_run_read(const Shm *shm, PageRun *run, uint64_t first, uint64_t count);
+/*
+ * Like page_get(), for a page or half that page_is_in_root() has named.  It is taken from `run` if it
+ * is there and intact.  The caller must compare its birth with the pointer to it.
+ */
+extern Status page_run_get(PageAccess *access, const PageRun *run, uint64_t number,
+						   PageIsSane is_sane, const PageHeader **page);
 
 /*
  * Changes the states of pages and halves from PAGE_FREE to PAGE_ABSENT, because the recovered checkpoint

@@ -75,7 +75,7 @@ typedef struct TransferChunk
 	uint64_t root;
 	uint64_t offset; /* offset in the stream */
 	uint32_t length;
-	uint32_t reserved;
+	uint32_t digest; /* in the last chunk, of the numbers and births of all pages; 0: none */
 } TransferChunk;
 
 StaticAssert(sizeof(TransferChunk) == 40, "format of the stream");
@@ -98,15 +98,16 @@ extern Status transfer_send_create(PageAccess *access, const TransferBase *base,
  * RUSD_AGAIN while it lags, and an error if its own data is corrupt or differs from the majority's.
  */
 extern Status transfer_may_repair(PageAccess *access, uint64_t index);
-/* The header of the snapshot.  page_count and crc are right only after the first chunk. */
 extern const TransferHeader *transfer_send_header(const TransferSend *send);
-/* The number of pages that the receiver has already.  It is right only after the first chunk. */
+/* The number of pages that the receiver has already. */
 extern uint64_t transfer_send_skipped_pages(const TransferSend *send);
+/* How many bytes of the snapshot's pages were read, including those that are not sent. */
+extern uint64_t transfer_send_progress(const TransferSend *send, uint64_t *total);
 /*
- * Writes the next chunk.  `capacity` must be at least TRANSFER_CHUNK_BYTES_MIN.  Returns
- * RUSD_AGAIN if there is no chunk yet, and must then be called again.  Returns RUSD_END when
- * everything was sent.  Returns RUSD_SNAPSHOT_ENDED if the applier needed the pages of this
- * snapshot.  The caller must then begin again with a new one.
+ * Writes the next chunk.  `capacity` must be at least TRANSFER_CHUNK_BYTES_MIN.  A call reads only a
+ * few runs of pages, and returns RUSD_AGAIN if that yields no chunk.  Returns RUSD_END when everything
+ * was sent, and RUSD_SNAPSHOT_ENDED if the applier needed the pages of this snapshot.  After any
+ * error the caller must begin again with a new one.
  */
 extern Status transfer_send_next(TransferSend *send, void *chunk, size_t capacity, size_t *length);
 extern void transfer_send_destroy(TransferSend *send);
@@ -129,6 +130,8 @@ extern void transfer_receive_begin(TransferReceive *receive, TransferBase *base)
  */
 extern Status transfer_receive_chunk(TransferReceive *receive, const void *chunk, size_t length);
 extern uint64_t transfer_receive_offset(const TransferReceive *receive);
+/* The length of the stream, once a chunk was taken. */
+extern uint64_t transfer_receive_length(const TransferReceive *receive);
 /*
  * To be called after each chunk.  Returns RUSD_OK when the snapshot is complete and durable.  raft
  * may then order the applier to install it.  *header is valid as long as `receive`.  Returns

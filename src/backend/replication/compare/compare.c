@@ -14,6 +14,7 @@
 #include "base/ipc/area.h"
 #include "base/ipc/control.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/link.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/process.h"
 #include "base/ipc/question.h"
@@ -99,6 +100,8 @@ find_member_ahead(const MemberHashes *hashes, int64_t revision, int64_t compacte
 
 /* Client requests have priority over hashing, so a busy member may take this many times as long. */
 #define PEER_SLOWDOWN_MAX 4
+/* A connected member may have a slower disk or a colder cache than this one, down to 1 MB/s. */
+#define PEER_NS_PER_BYTE UINT64_C(1000)
 
 /* ---- this member ---- */
 
@@ -190,7 +193,7 @@ fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revisi
 		/* The text need not be a valid URL, because MemberUpdate accepts any text. */
 		if (config_urls(member->peer_urls[i], &url, 1) == 1 && config_allows_peer_url(&url))
 			status = peer_http_get(&url, tls_contexts_get(TLS_TO_PEERS), &request,
-								   (int) (left_ns / NS_PER_MS) + 1, error);
+								   (int) Min(left_ns / NS_PER_MS + 1, INT_MAX), error);
 	}
 	if (status != RUSD_OK && !stop_requested)
 		log_warn("skipping a member in the corruption check", LOG_ID("remote-peer-id", result->id),
@@ -233,8 +236,8 @@ count_data_members(PageAccess *access, uint32_t *count)
 
 /*
  * Adds the hashes of the peers that respond in time.  The timeout grows with `local_hash_ns`, the
- * duration of the local hash, which is 0 if peers only look up a stored hash.  Returns an error,
- * without any request, if the members cannot be counted.
+ * duration of the local hash, which is 0 if peers only look up a stored hash, and with the size of the
+ * store.  Returns an error, without any request, if the members cannot be counted.
  */
 static Status
 fetch_peer_hashes(PageAccess *access, int64_t revision, uint64_t local_hash_ns,
@@ -246,12 +249,14 @@ fetch_peer_hashes(PageAccess *access, int64_t revision, uint64_t local_hash_ns,
 	uint64_t end_ns = clock_os.monotonic_ns(&clock_os) + config_request_limit_ns() +
 					  (uint64_t) left * PEER_SLOWDOWN_MAX * local_hash_ns;
 	StoreMember member;
+	RootState root;
 
 	/* With too low a count, a minority could pass for a majority. */
 	if (status != RUSD_OK)
 		return status;
 	/* Reload the TLS files if they have changed. */
 	(void) tls_contexts_look();
+	shm_root_read(access->shm, &root);
 	hashes->count = 1;
 	for (uint64_t after = 0; !stop_requested && hashes->count < CONFIG_MEMBERS_MAX &&
 							 next_member(access, after, &member) == RUSD_OK;
@@ -259,11 +264,13 @@ fetch_peer_hashes(PageAccess *access, int64_t revision, uint64_t local_hash_ns,
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);
 		MemberHash *result = &hashes->members[hashes->count];
+		uint64_t limit_ns = (end_ns - Min(now, end_ns)) / left;
 
 		after = result->id = member.id;
+		if (local_hash_ns > 0 && link_up_since(access->shm, member.id) != 0)
+			limit_ns += root.pages_used * PAGE_BYTES * PEER_NS_PER_BYTE;
 		if (member.id != own->member_id && !member.is_witness &&
-			fetch_member_hash(&member, own->cluster_id, revision,
-							  (end_ns - Min(now, end_ns)) / left, result) == RUSD_OK)
+			fetch_member_hash(&member, own->cluster_id, revision, limit_ns, result) == RUSD_OK)
 			hashes->count++;
 		store_member_free(&member);
 	}

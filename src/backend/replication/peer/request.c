@@ -7,6 +7,9 @@
 #include "rusd.h"
 
 #include <ctype.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
@@ -16,6 +19,7 @@
 #define RESPONSE_BYTES_MAX (1024 * 1024)
 /* For connecting and the handshake.  It is short, because a machine that is off never responds. */
 #define CONNECT_TIMEOUT_MS 5000
+#define KEEPALIVE_S 5
 
 StaticAssert(PEER_ERROR_SIZE == STREAM_ERROR_SIZE, "errors are written to the stream");
 
@@ -149,6 +153,10 @@ perform_http(Request *request, const char *authority)
 	Status status;
 
 	Check(length < sizeof(text));
+	/* A hash may take hours, so the kernel must notice if the host is gone. */
+	(void) setsockopt(stream->socket, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+	(void) setsockopt(stream->socket, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_S}, sizeof(int));
+	(void) setsockopt(stream->socket, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_S}, sizeof(int));
 	status = outbound_http(stream, text, response, RESPONSE_BYTES_MAX, &length, &request->wait);
 	/* etcd often keeps the connection open for seconds after its response. */
 	if (status != RUSD_OK && !peer_response_is_complete(response, length))

@@ -87,6 +87,8 @@ ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *
 	return call.reply;
 }
 
+static const char *explain_failure(const char *endpoint, const char *error, bool *is_starting);
+
 Answers
 ask_members(MemberLink *members, size_t count, const RpcMethod *method,
 			const ProtobufCMessage *request)
@@ -102,6 +104,10 @@ ask_members(MemberLink *members, size_t count, const RpcMethod *method,
 
 		answers.replies[i] = ask_member(&members[i], method, request, &error);
 		answers.errors[i] = error.text;
+		/* A member that fetches a snapshot at its start shows its progress only there. */
+		if (method == &activity_method && error.status == RUSD_DEADLINE_EXCEEDED)
+			answers.errors[i] =
+				explain_failure(members[i].endpoint.address, error.text, &(bool){0});
 		endpoints[i] = members[i].endpoint;
 		answers.failed |= answers.replies[i] == NULL;
 	}

@@ -14,6 +14,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
+#include "base/ipc/slot.h"
 #include "base/ipc/work.h"
 #include "base/utils/config.h"
 #include "base/utils/knowntexts.h"
@@ -420,6 +421,7 @@ typedef struct StatusText
 	AlarmMember alarms[ALARMS_MAX];
 	char text[ALARMS_MAX][ALARM_TEXT_BYTES];
 	char awaited[2 * NAME_SHOWN_MAX];
+	char progress[48];
 	char conditions[CONDITION_COUNT][CONDITION_TEXT_BYTES];
 	char *errors[ALARMS_MAX + OWN_ERRORS_MAX + CONDITION_COUNT + 1];
 	size_t count;
@@ -586,10 +588,22 @@ maintenance_status(RpcCall *call)
 	return call_answer_message(call, &response.base);
 }
 
-/* What a member that is not ready waits for. */
+/* What a member that is not ready waits for.  Until then it cannot serve rusdctl activity. */
 static const char *
-startup_wait(const Shm *shm, const ControlState *control)
+startup_wait(const Shm *shm, const ControlState *control, StatusText *text)
 {
+	for (uint32_t slot = slot_next_live(shm, PROC_ESSENTIAL_COUNT);
+		 slot < shm_first_backend(&shm->layout); slot = slot_next_live(shm, slot + 1))
+	{
+		const BackendArea *area = shm->areas[slot];
+		uint64_t total = atomic_load(&area->work_all);
+
+		if (atomic_load(&area->work) != WORK_SNAPSHOT_FETCH || total == 0)
+			continue;
+		snprintf(text->progress, sizeof(text->progress), "fetched %" PRIu64 "%% of a snapshot",
+				 100 * Min(atomic_load(&area->work_done), total) / total);
+		return text->progress;
+	}
 	if (control->leader_id == 0 && control->last_index == 0)
 		return "waiting for the leader to contact this new member";
 	if (control->leader_id == 0)
@@ -618,7 +632,7 @@ maintenance_conditions(RpcCall *call, Bytes *lines)
 	list_errors(rpc, control, NULL, leader_status(call, control) == RUSD_OK, text);
 	list_conditions(rpc, EFFECT_NOTICE, text);
 	if (!control->ready)
-		text->errors[text->count++] = (char *) (uintptr_t) startup_wait(rpc->shm, control);
+		text->errors[text->count++] = (char *) (uintptr_t) startup_wait(rpc->shm, control, text);
 	for (size_t i = 0; i < text->count; i++)
 		size += strlen(text->errors[i]) + 1;
 	end = buffer = arena_alloc(&call->arena, size);

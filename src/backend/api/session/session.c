@@ -228,6 +228,7 @@ await_member(Session *session)
 										 "GET /health", "GET /metrics"};
 	uint8_t first[16];
 	ControlState control;
+	size_t exempt_count;
 	ssize_t got;
 
 	if (my_listener != LISTENER_CLIENT)
@@ -236,8 +237,11 @@ await_member(Session *session)
 	if (control.ready)
 		return RUSD_OK;
 	got = stream_peek(&session->stream, first, sizeof(first));
-	for (size_t i = 0;
-		 i < (config_is_auto() || shm_store_is_missing(my_shm) ? lengthof(exempt) : 1); i++)
+	/* With a leader it is catching up, which a restart by a liveness probe would begin again. */
+	exempt_count = control.leader_id != 0 ? 2 : 1;
+	if (config_is_auto() || shm_store_is_missing(my_shm))
+		exempt_count = lengthof(exempt);
+	for (size_t i = 0; i < exempt_count; i++)
 		if (got >= (ssize_t) strlen(exempt[i]) && memcmp(first, exempt[i], strlen(exempt[i])) == 0)
 			return RUSD_OK;
 	if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))

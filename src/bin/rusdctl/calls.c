@@ -47,10 +47,23 @@ receive_reply(Rpc *rpc, const RpcMethod *method, CtlError *error)
 	return message;
 }
 
+/* Does the call take time in proportion to the store?  Keepalive pings still detect a dead server. */
+static bool
+is_long_call(const RpcMethod *method, const ProtobufCMessage *request)
+{
+	return method == &hashkv_method || method == &defragment_method ||
+		   (method == &compact_method &&
+			((const Etcdserverpb__CompactionRequest *) request)->physical) ||
+		   (method == &usage_method && !((const Rusdpb__UsageRequest *) request)->live_only);
+}
+
 static void *
 call_once(Client *client, const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
-	return receive_reply(client_send(client, method, request, ctl.command_timeout), method, error);
+	bool is_unlimited = is_long_call(method, request) && !is_given("command-timeout");
+	int64_t timeout = is_unlimited ? INT64_MAX / 2 : ctl.command_timeout;
+
+	return receive_reply(client_send(client, method, request, timeout), method, error);
 }
 
 bool

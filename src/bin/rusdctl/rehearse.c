@@ -280,14 +280,9 @@ rehearsal_hash(const Archive *archive, RestoredHash *hash)
 	for (size_t i = 0; i < live.count && !archive->is_older_history; i++)
 	{
 		const Etcdserverpb__HashKVResponse *response;
-		int64_t timeout = ctl.command_timeout;
 
 		check_not_ahead(live.members[i].endpoint, archive->revision);
-		/* A large store takes longer to hash than the default allows. */
-		if (!is_given("command-timeout"))
-			ctl.command_timeout = Max(timeout, live.wait_ns);
 		response = ctl_ask(live.members[i].endpoint, &hashkv_method, &request.base, &error);
-		ctl.command_timeout = timeout;
 		if (response == NULL)
 			continue;
 		*hash = (RestoredHash){response->hash, archive->revision, response->compact_revision};

@@ -20,8 +20,6 @@
 
 /* Beyond this age, the SINCE column title shows a date instead of a time. */
 #define TIME_OF_DAY_HOURS_MAX 20
-/* The default for --command-timeout, because counting a large store takes minutes. */
-#define COUNT_TIMEOUT_NS NS_PER_HOUR
 /*
  * Compaction or defragmentation is suggested only if it would free more than this percentage of the
  * data file.  Disarming NOSPACE is suggested only if the file can grow by as much, or the next
@@ -342,8 +340,6 @@ count_all(View *view, Rusdpb__UsageRequest *request, const Etcdserverpb__StatusR
 {
 	size_t lines = print_preview(request, status);
 
-	if (!is_given("command-timeout"))
-		ctl.command_timeout = COUNT_TIMEOUT_NS;
 	request->live_only = false;
 	*view = (View){.reply = ctl_call(&usage_method, &request->base), .has_old_versions = true};
 	if (lines > 0)

@@ -82,12 +82,18 @@ class Group:
         return [int(word) for word in self.read("tasks" if self.old else "cgroup.threads").split()]
 
     def limit_iops(self, volume: str, writes: int) -> None:
-        """Limits the writes per second to the device of this directory.  With version 1, the first call must precede wrapper()."""
+        self.throttle(volume, "write_iops", "wiops", writes)
+
+    def limit_read_rate(self, volume: str, rate: int) -> None:
+        self.throttle(volume, "read_bps", "rbps", rate)
+
+    def throttle(self, volume: str, old_name: str, key: str, limit: int) -> None:
+        """Sets a limit per second for the device of this directory.  With version 1, the first call must precede wrapper()."""
         device = os.stat(volume).st_dev
-        place, name, text = (self.blkio, "blkio.throttle.write_iops_device", "%d:%d %d") if self.old else (self.path, "io.max", "%d:%d wiops=%d")
+        place, name, text = (self.blkio, "blkio.throttle.%s_device" % old_name, "%d:%d %d") if self.old else (self.path, "io.max", "%%d:%%d %s=%%d" % key)
         os.makedirs(place, exist_ok=True)
         with open(os.path.join(place, name), "r+") as f:
-            f.write(text % (os.major(device), os.minor(device), writes))
+            f.write(text % (os.major(device), os.minor(device), limit))
 
     def wrapper(self) -> list[str]:
         """Returns a command that executes its arguments in the group."""

@@ -34,7 +34,7 @@ class SlowStore:
 
     def __init__(self, node: Node, volume: str, group: Group, size: int) -> None:
         device = os.stat(volume).st_dev
-        self.node, self.statistics = node, "/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))
+        self.node, self.group, self.statistics = node, group, "/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))
         node.data = os.path.join(volume, "data")
         node.start()
         with contextlib.closing(Client(node.endpoint)) as client:
@@ -57,6 +57,9 @@ class SlowStore:
     def bytes_read(self) -> int:
         with open(self.statistics) as file:
             return int(file.read().split()[2]) * 512 - self.base
+
+    def bytes_cached(self) -> int:
+        return self.group.used() - self.group.without_files()
 
     def check_job_ends(self) -> None:
         wait_until(lambda: self.node.metrics()["rusd_snapshot_pins"] == 1, "only the scrape has a pin")
@@ -85,7 +88,7 @@ def test_transfer(program: str, ctl: str) -> None:
         old, new = cluster.members.values()
         old.everybody = {old.name: old.routed}
         new.flags.append("--initial-cluster-state=existing")
-        with slow_store(old, 64 << 20, 80 << 20) as store, contextlib.closing(Client(old.endpoint)) as client:
+        with slow_store(old, 76 << 20, 80 << 20) as store, contextlib.closing(Client(old.endpoint)) as client:
             change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % new.routed], isLearner=True))
             new.launch()
             wait_until(lambda: re.search(r"state sent \(member \w+\) .* [1-9]\d*%", activity(old)), "the sender shows its progress")
@@ -96,6 +99,7 @@ def test_transfer(program: str, ctl: str) -> None:
             before = store.bytes_read()
             new.start()
             check(store.size * 0.8 < store.bytes_read() - before < store.size * 1.2, "read %d of %d bytes" % (store.bytes_read() - before, store.size))
+            check(store.bytes_cached() < store.size / 2, "the transfer has filled the OS page cache")
             assert sum("fetching a snapshot from a peer" in line for line in new.log()) == 2
             assert not new.logged("feature level is too low")
             with contextlib.closing(Client(new.endpoint)) as other:

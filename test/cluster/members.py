@@ -268,6 +268,26 @@ def test_leader_is_stopped(cluster: Cluster) -> None:
         load.check()
 
 
+def test_clients_are_served_until_the_transfer_ends(cluster: Cluster) -> None:
+    """A client that left earlier would find no leader at the other members (D25)."""
+    leader, followers = leader_of(cluster), followers_of(cluster)
+    client = connect(leader)
+    send_request, answers = client.duplex("Watch/Watch", metadata=[("hasleader", "true")])
+
+    def creates_watch() -> bool:
+        send_request(client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"k")))
+        return next(answers).created
+    check(creates_watch(), "no watch")
+    with standing_still(*(pid for m in followers for pid in m.titled("raft"))):
+        leader.send(signal.SIGTERM)
+        leader.tells("received signal; shutting down", "the stop begins")
+        check(all(creates_watch() for _ in range(20)), "clients are drained during the transfer")
+    check(error_of(next, answers)[0] == "UNAVAILABLE", "the watch does not move on")
+    leader.wait()
+    client.close()
+    start(cluster, leader)
+
+
 @pytest.mark.cluster(election_ms=TIMERS_MS)
 @pytest.mark.busy
 def test_partition_and_recovery(cluster: Cluster) -> None:

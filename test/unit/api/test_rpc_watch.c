@@ -1198,6 +1198,32 @@ test_leader_is_lost(void **state)
 
 /* RPC-7 */
 static void
+test_stream_begins_during_an_election(void **state)
+{
+	(void) state;
+	for (uint64_t winner = 0; winner <= 1; winner++)
+	{
+		Client *client;
+		Status status;
+
+		control.leader_id = 0;
+		control.is_electing = true;
+		set_control();
+		client = open_stream(bytes_of("true"));
+		later(rpc->election_ns / 2);
+		assert_null(take(client, &status));
+		assert_int_equal(status, RUSD_AGAIN);
+		control.leader_id = winner;
+		set_control();
+		later(rpc->election_ns / 2);
+		assert_null(take(client, &status));
+		assert_int_equal(status, winner != 0 ? RUSD_AGAIN : RUSD_NO_LEADER);
+		call_end(client);
+	}
+}
+
+/* RPC-7 */
+static void
 test_slow_election(void **state)
 {
 	Client *client = open_stream(bytes_of("true"));
@@ -1748,6 +1774,7 @@ main(void)
 		TEST(test_overtaken),
 		TEST(test_notifications),
 		TEST(test_leader_is_lost),
+		TEST(test_stream_begins_during_an_election),
 		TEST(test_slow_election),
 		TEST(test_no_memory),
 		TEST(test_large_event_is_progress),

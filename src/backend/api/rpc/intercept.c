@@ -158,6 +158,10 @@ intercept(RpcCall *call, const ControlState *control)
 		return RUSD_NO_LEADER;
 	if (unlikely(call->needs_leader))
 		status = leader_status(call, control);
+	/* A leadership transfer takes milliseconds, but "no leader" makes a watcher start over. */
+	if (unlikely(status == RUSD_NO_LEADER) && control->is_electing &&
+		call->rpc->now_ns - call->begun_ns < call->rpc->election_ns)
+		return RUSD_AGAIN;
 	return status != RUSD_OK ? status : follows_status(call);
 }
 

@@ -90,6 +90,8 @@ typedef struct ShmControl
 	_Atomic uint64_t settled_term;
 	/* Alarms use config_quota_requested() instead of config_quota() [consensus-30]. */
 	_Atomic bool lowered_quota_is_waived;
+	/* After requests->stop_wanted: another member leads, or waiting for that is pointless. */
+	_Atomic bool has_handed_over;
 } ShmControl;
 
 /* Only raft may call this. */

@@ -4,6 +4,8 @@ test/cluster/conditions.py
 """
 from __future__ import annotations
 
+import contextlib
+import json
 import os
 import shutil
 import signal
@@ -52,6 +54,14 @@ def is_unready(node: Node, text: str) -> None:
     check(node.get("/livez")[0] == 200, "a liveness probe would restart the member")
 
 
+def etcd_errors(node: Node) -> list[str]:
+    """What a client of etcd sees, and rusdctl under the name etcdctl."""
+    with contextlib.closing(Client(node.endpoint, node.tls)) as client:
+        errors = list(client.status(warnings=False).errors)
+    shown = subprocess.check_output(["etcdctl", "--endpoints", node.endpoint, "endpoint", "status", "-w", "json"], executable=node.program + "ctl")
+    return errors + json.loads(shown)[0]["Status"].get("errors", [])
+
+
 def all_recover(cluster: Cluster) -> None:
     for m in cluster.members.values():
         wait_until(lambda m=m: not m.told_status().errors and m.get("/conditions") == (200, "") and m.get("/readyz") == (200, "ok\n"),
@@ -83,6 +93,8 @@ def test_stalled_replication(program: str) -> None:
             is_unready(first, "the leader cannot replicate")
             raises(leader, "replication-stalled")
             raises(second)
+            check(not etcd_errors(leader), "a leader that commits has Status errors")
+            check("cannot replicate" in str(etcd_errors(first)), "the stale member has no Status error")
             check(leader.get("/readyz")[0] == 200, "a leader that commits is not ready")
             # The leader would resign if the followers could replicate to each other.
             between = first.titled("entries to " + id_of(second)) + second.titled("entries to " + id_of(first))
@@ -129,6 +141,8 @@ def test_refused_link(program: str) -> None:
         shows(first, "ill", "a peer link was refused")
         shows(stranger, "starting", "a peer link was refused", *SHORT)
         wait_until(lambda: first.get("/readyz")[0] == 200, "a member with a quorum is ready")
+        check(not etcd_errors(first), "a controller would take the serving member for failed")
+        check("a peer link was refused" in ctl(first, "endpoint", "status", "-w", "json")[1], "rusdctl's JSON lacks the condition")
         stranger.stop()
         stranger.flags.pop()
         shutil.rmtree(stranger.data)

@@ -79,7 +79,7 @@ def test_dying_helper(program, kind):
         client, killed = Client(node.endpoint), []
 
         def errors():
-            return list(client.call("Maintenance/Status", client.message("StatusRequest")).errors)
+            return list(client.status().errors)
 
         def is_reported():
             victims = wait_until(lambda: set(node.of_kind(kind)) - set(killed), "a new " + kind)

@@ -66,7 +66,7 @@ def check_open_with_warning(node: Node) -> None:
     node.tells(WARNING, "there is no warning")
     with connect(node) as client:
         check(not auth(client, "AuthStatus").enabled, "authentication is on")
-        errors = client.call("Maintenance/Status", client.message("StatusRequest")).errors
+        errors = client.status().errors
     check(any("authentication is off" in error for error in errors), "the status has %s" % errors)
     check(node.metrics()[CONDITION] == 1 and node.healthy(), "no condition, or not healthy")
 

@@ -77,7 +77,7 @@ def start(program: str, *members: Member) -> None:
 
 def errors_of(member: Member) -> list[str]:
     with contextlib.closing(Client(member.endpoint)) as client:
-        return list(client.call("Maintenance/Status", client.message("StatusRequest")).errors)
+        return list(client.status().errors)
 
 
 def has_the_write(member: Member, want: State) -> bool:

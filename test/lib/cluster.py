@@ -60,12 +60,12 @@ class Member(Node):
                 "--initial-cluster", ",".join("%s=%s://127.0.0.1:%d" % (name, self.scheme, port) for name, port in self.everybody.items()),
                 "--heartbeat-interval", str(HEARTBEAT_MS), "--election-timeout", str(self.election_ms)] + self.flags
 
-    def status(self, timeout: float = 2) -> Any:
-        """Returns its StatusResponse, or None if it does not answer."""
+    def status(self, timeout: float = 2, warnings: bool = True) -> Any:
+        """Returns its StatusResponse, by default as rusdctl gets it, or None if it does not answer."""
         import grpc
         client = Client(self.endpoint, self.tls)
         try:
-            return client.call("Maintenance/Status", client.message("StatusRequest"), timeout)
+            return client.status(timeout, warnings)
         except grpc.RpcError:
             return None
         finally:

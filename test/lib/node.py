@@ -636,6 +636,10 @@ class Client:
     def range(self, key: bytes, end: bytes = b"", timeout: float = PATIENCE, **fields: Any) -> Any:
         return self.call("KV/Range", self.message("RangeRequest", key=key, range_end=end, **fields), timeout)
 
+    def status(self, timeout: float = PATIENCE, warnings: bool = True) -> Any:
+        """With `warnings`, sets rusd's field of that name, as rusdctl does.  etcd's message lacks it."""
+        return self.call("Maintenance/Status", self.message("StatusRequest").FromString(b"\xc8\x3e\x01" * warnings), timeout)
+
     def members(self) -> dict[str, int]:
         """Returns {name: id}.  A member tells its name only after the cluster has begun to serve, so this waits until all have one."""
         def named() -> dict[str, int] | None:

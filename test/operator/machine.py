@@ -175,7 +175,7 @@ class Machine(Node):
         return json.loads(text) if status == 200 else None
 
     def status(self) -> dict[str, Any]:
-        return self.call("maintenance/status") or {}
+        return self.call("maintenance/status", warnings=True) or {}
 
     def responds(self) -> bool:
         return self.request("/livez")[0] != 0

@@ -428,7 +428,7 @@ print_notices(const char *address, const char *metrics)
 		}
 }
 
-/* Repairs and notices are not Status errors, because clients would take those for a failure. */
+/* Repairs and notices are not in the Status response, so that the member stays ok. */
 static void
 print_footnotes(const Answers *a)
 {
@@ -475,6 +475,8 @@ endpoint_run_status(int argc, char **argv)
 
 	(void) argv;
 	expect_no_arguments(argc, "endpoint status");
+	/* A script for etcd may take any error for a failed member. */
+	request.warnings = !is_etcdctl();
 	endpoints = chosen_endpoints(for_people, &count);
 	a = ask_all(endpoints, count, &status_method, &request.base, for_people ? NULL : "status");
 	if (for_people)

@@ -821,6 +821,7 @@ fetch_statistics(void)
 	Answers responses;
 
 	request.since_ms = report.from_ms;
+	status.warnings = true;
 	responses = ask_members(members, report.count, &figures_method, &request.base);
 	expect_reply(&responses);
 	report.failed = responses.failed;

@@ -255,14 +255,17 @@ static void
 compare_message(const ProtobufCMessageDescriptor *message)
 {
 	char row[LINE_MAX_BYTES];
-	unsigned i;
+	unsigned i, count = message->n_fields;
 
-	if (message->n_fields == 0)
+	/* rusd's only addition (D97). */
+	if (message == &etcdserverpb__status_request__descriptor)
+		assert_int_equal(message->fields[--count].id, 1001);
+	if (count == 0)
 	{
 		snprintf(row, sizeof(row), "%s\t-", message->name);
 		expect_row(row);
 	}
-	for (i = 0; i < message->n_fields; i++)
+	for (i = 0; i < count; i++)
 	{
 		const ProtobufCFieldDescriptor *field = &message->fields[i];
 		char type[192];

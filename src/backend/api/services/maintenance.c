@@ -445,16 +445,17 @@ name_awaited(const Snapshot *snapshot, uint64_t member_id, StatusText *text)
 			 "waiting for member %s, which may have answered writes that this member lacks", name);
 }
 
-/* Lists what is wrong with this member itself.  etcd reports only the first of these errors. */
+/* Lists the faults that are neither alarms nor conditions.  etcd reports only the first one. */
 static void
 list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapshot,
-			bool leader_known, StatusText *text)
+			bool leader_known, ConditionEffect min_effect, StatusText *text)
 {
 	const Shm *shm = rpc->shm;
 	WitnessSeen witness = {.names = 0};
 	bool has_witness = link_see_witness(shm, rpc->now_ns, &witness);
 	bool waits =
 		has_witness && !leader_known && witness.names != 0 && control->term <= witness.term;
+	bool warns = min_effect <= EFFECT_WARNING;
 	uint32_t full = atomic_load_explicit(&shm->root->full, memory_order_relaxed);
 	const struct
 	{
@@ -473,12 +474,12 @@ list_errors(const Rpc *rpc, const ControlState *control, const Snapshot *snapsho
 		 status_text(RUSD_AUDIT_FAILS)},
 		{atomic_load_explicit(&shm->root->follows, memory_order_relaxed) != 0,
 		 status_text(RUSD_FOLLOWING)},
-		{control->holds_witness != 0, TEXT_SERVES_ALONE},
-		{control->asked_witness != 0 && control->holds_witness == 0,
+		{warns && control->holds_witness != 0, TEXT_SERVES_ALONE},
+		{warns && control->asked_witness != 0 && control->holds_witness == 0,
 		 "this member has asked for the vote of the witness: the other one may not be able to take "
 		 "over"},
 		{waits, text->awaited},
-		{has_witness && witness.is_away, TEXT_WITNESS_AWAY},
+		{warns && has_witness && witness.is_away, TEXT_WITNESS_AWAY},
 	};
 
 	if (waits)
@@ -540,6 +541,8 @@ Status
 maintenance_status(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
+	const Etcdserverpb__StatusRequest *request = call->request;
+	ConditionEffect min_effect = request->warnings ? EFFECT_WARNING : EFFECT_UNFIT;
 	Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
 	Etcdserverpb__DowngradeInfo downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
 	Etcdserverpb__ResponseHeader header;
@@ -553,7 +556,7 @@ maintenance_status(RpcCall *call)
 
 	if (leader != RUSD_OK && leader != RUSD_NO_LEADER)
 		return leader;
-	list_errors(rpc, control, &shared->snapshot, leader == RUSD_OK, &text);
+	list_errors(rpc, control, &shared->snapshot, leader == RUSD_OK, min_effect, &text);
 	status = store_cluster_version(&shared->snapshot, version, sizeof(version));
 	if (status == RUSD_OK)
 		status = maintenance_list_alarms(&shared->snapshot, &text);
@@ -564,7 +567,7 @@ maintenance_status(RpcCall *call)
 	}
 	else if (status != RUSD_OK)
 		return status;
-	list_conditions(rpc, EFFECT_WARNING, &text);
+	list_conditions(rpc, min_effect, &text);
 	root = &shared->snapshot.root;
 	header_fill_at(rpc, &header, root->revision);
 	response.header = &header;
@@ -629,7 +632,7 @@ maintenance_conditions(RpcCall *call, Bytes *lines)
 	if (text == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	/* The store is not read, because it may not be open yet. */
-	list_errors(rpc, control, NULL, leader_status(call, control) == RUSD_OK, text);
+	list_errors(rpc, control, NULL, leader_status(call, control) == RUSD_OK, EFFECT_NOTICE, text);
 	list_conditions(rpc, EFFECT_NOTICE, text);
 	if (!control->ready)
 		text->errors[text->count++] = (char *) (uintptr_t) startup_wait(rpc->shm, control, text);

@@ -23,8 +23,9 @@ typedef enum Condition
 
 typedef enum ConditionEffect
 {
-	EFFECT_NOTICE,  /* not a Status error, which would halt a rolling restart */
-	EFFECT_WARNING, /* the member remains ready */
+	EFFECT_NOTICE,  /* rusdctl shows the member as ok, so a rolling restart continues */
+	EFFECT_WARNING, /* rusdctl shows it as ill, but it is fit: other clients see no Status error */
+	EFFECT_UNFIT,   /* a Status error for all clients; the member remains ready */
 	EFFECT_UNREADY, /* /readyz and /health fail */
 	EFFECT_CORRUPT  /* they fail too, and the member does not lead while another one can */
 } ConditionEffect;

@@ -11,7 +11,8 @@
  *			rusdctl endpoint health recognizes the conditions of other versions by it.
  *
  * Each condition needs an alert in contrib/monitoring/alerts.yml and a runbook in doc/alerts.md.
- * Clients such as kubeadm may take any Status error for a failure, so a healthy member has none.
+ * Controllers take any Status error for a failure.  So a condition about another member, the
+ * archive or a setting is at most a WARNING, unless it keeps this member from serving.
  *
  * There is no include guard, because the list is expanded several times.
  *
@@ -20,7 +21,7 @@
 RUSD_CONDITION(DATA_CORRUPT, "data-corrupt", CORRUPT, PAGE, "the data file is corrupt: see the server log; a cluster member normally repairs itself, so keep its data directory and stop no other member")
 RUSD_CONDITION(WAL_CORRUPT, "wal-corrupt", CORRUPT, SEGMENT, "the WAL is corrupt or unreadable: see the server log; a cluster member normally repairs itself, but on a single node save a snapshot before restarting")
 RUSD_CONDITION(METADATA_CORRUPT, "metadata-corrupt", CORRUPT, NONE, "a metadata file is corrupt and could not be rewritten: see the server log; check the disk, and stop no other member")
-RUSD_CONDITION(VALUE_CORRUPT, "value-corrupt", WARNING, NONE, "a stored value is corrupt, and is not repaired automatically: see the server log; other values remain readable")
+RUSD_CONDITION(VALUE_CORRUPT, "value-corrupt", UNFIT, NONE, "a stored value is corrupt, and is not repaired automatically: see the server log; other values remain readable")
 RUSD_CONDITION(REPAIRING_DATA, "repairing-data", UNREADY, MEMBER, "repairing the data file from another member; this member still votes, and rusdctl activity shows the progress")
 RUSD_CONDITION(REPAIRING_WAL, "repairing-wal", UNREADY, NONE, "repairing the WAL: this member cannot be elected until it has caught up with a leader; keep the other members running")
 RUSD_CONDITION(REPAIR_NO_SOURCE, "repair-no-source", UNREADY, NONE, "the repair is waiting for a member with intact data: start one, or run rusdctl salvage; the server log has the command")
@@ -41,11 +42,11 @@ RUSD_CONDITION(REPLICATION_STALLED, "replication-stalled", WARNING, MEMBER, "rep
 RUSD_CONDITION(NOT_REPLICATING, "not-replicating", UNREADY, NONE, "the leader cannot replicate to this member; its data may be stale, so use other members: check its disk, and the network in both directions")
 RUSD_CONDITION(PEER_REFUSED, "peer-refused", WARNING, MEMBER, "a peer link was refused: see the server log; check that peer's certificate, cluster ID and version")
 RUSD_CONDITION(PEER_CANNOT_RECONNECT, "peer-cannot-reconnect", WARNING, MEMBER, "a peer link is open, but new connections to that peer fail: see the server log before restarting a member")
-RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", WARNING, NONE, "an entry is too large for this member: raise --max-request-bytes; it stops replicating until it restarts with the value that the other members use")
+RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", UNFIT, NONE, "an entry is too large for this member: raise --max-request-bytes; it stops replicating until it restarts with the value that the other members use")
 RUSD_CONDITION(PROCESS_LIMIT, "process-limit", WARNING, NONE, "the data has outgrown a process limit of this member: raise ulimit -v or -f; it still serves, but stops when its data file is full")
 RUSD_CONDITION(AWAITING_SNAPSHOT, "awaiting-snapshot", UNREADY, NONE, "waiting for a snapshot from the leader; use other members until this one has caught up: rusdctl activity shows the progress")
 RUSD_CONDITION(SNAPSHOT_FAILING, "snapshot-failing", WARNING, MEMBER, "a snapshot transfer has failed: see the server log; the transfer is retried, and its receiver lags until then")
-RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", WARNING, NONE, "waiting for disk space to receive a snapshot; this member cannot catch up until its disk can hold a second copy of the data")
+RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", UNFIT, NONE, "waiting for disk space to receive a snapshot; this member cannot catch up until its disk can hold a second copy of the data")
 RUSD_CONDITION(WAITING_TO_START, "waiting-to-start", UNREADY, NONE, "waiting for other members before it can start")
 RUSD_CONDITION(AUTH_DISABLED, "auth-disabled", WARNING, NONE, "authentication is off although a root password is configured: run rusdctl auth enable, or remove the setting; the server log has the commands")
 RUSD_CONDITION(ROOT_PASSWORD_MISMATCH, "root-password-mismatch", NOTICE, NONE, "--root-password-file does not hold the password of root; the stored one remains valid: run rusdctl user passwd root as the server log says, or correct the file")

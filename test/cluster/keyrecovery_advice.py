@@ -278,6 +278,29 @@ def test_last_values(store, changed):
 
 # ---- unfinished recoveries ----
 
+@pytest.mark.parametrize("root, header", [(b"/registry/", b"{"), (b"/prod/", b"k8s\0"), (b"/prod/", b"k8s:enc:aescbc:")])
+def test_no_advice_revives_marked_kubernetes_objects(store, root, header):
+    guide = "Recovering a Kubernetes namespace"
+    keys = [root + b"pods/shop/%d" % i for i in range(30)] + [root + b"namespaces/shop"]
+    before = store.fill(dict.fromkeys(keys, header + b" active"))
+    store.fill(dict.fromkeys([*keys, root + b"pods/shop/new"], header + b" marked"))
+    for key in [*keys, root + b"pods/shop/new"]:
+        store.delete(key)
+    selection = [root.decode(), "--prefix"]
+    # Without values, history knows only the usual prefixes.
+    done = store.run("history", *selection, "--deletes-only")
+    assert (guide in done.stderr and not commands(done)) if root == b"/registry/" else guide in paste(store.ctl, commands(done)[-1]).stderr
+    assert guide in store.run("recover", *selection, "--deleted-after-revision=1").stderr
+    store.run("snapshot", "save", store.node.directory + "/db")
+    done = store.run("recover", *selection, before, "--apply")
+    assert "omits the changes to 32 keys" in done.stderr and "--deleted" not in done.stderr and not commands(done)
+    store.compact()
+    store.delete(keys[0])
+    done = store.run("recover", *selection, before, "--snapshot", store.node.directory + "/db", "--apply")
+    assert "values may be stale" in done.stderr and "--deleted" not in done.stderr and not commands(done)
+    assert store.content() == {**dict.fromkeys(keys, header + b" active"), b"compacted": b""}
+
+
 def test_undo_file_is_missing_or_taken(store, tmp_path):
     (tmp_path / "taken").write_text("precious")
     for options, status in ([], 0), (["--apply"], USAGE), (["--apply", "--undo-file", tmp_path / "taken"], 1):

@@ -12,6 +12,7 @@
 #include "advise.h"
 #include "base/utils/shellcommand.h"
 #include "snapshotstream.h"
+#include "storage/store/usage.h"
 
 /* Linux accepts no longer argument. */
 #define COMMAND_BYTES_MAX (128 << 10)
@@ -23,6 +24,15 @@
 					"keepalive-time keepalive-timeout"
 
 static char buffer[COMMAND_BYTES_MAX];
+
+/* With another --etcd-prefix, only the header of a protobuf or encrypted value may show it. */
+bool
+is_kubernetes_object(Bytes key, Bytes value)
+{
+	return kubernetes_resource(key, &(size_t){0}) ||
+		   (value.length >= 8 &&
+			(memcmp(value.data, "k8s\0", 4) == 0 || memcmp(value.data, "k8s:enc:", 8) == 0));
+}
 
 /* A URL may have a user and a password, which the connection ignores. */
 static const char *

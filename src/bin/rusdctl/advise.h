@@ -14,6 +14,14 @@
 #define SOURCE_OPTIONS                                                                             \
 	"snapshot archive archive-remote rclone-program initial-cluster-token skip-hash-check"
 
+/* Why the last value of a deleted Kubernetes object is the wrong one to recover. */
+#define KUBERNETES_ADVICE                                                                          \
+	"Kubernetes marks an object for deletion before it deletes it, and would delete a marked "     \
+	"value again: follow \"Recovering a Kubernetes namespace\" in doc/undo.md"
+
+/* Does the key, or the value if it is known, look like that of a Kubernetes object? */
+extern bool is_kubernetes_object(Bytes key, Bytes value);
+
 typedef struct Advised
 {
 	const char *command; /* such as "recover" */

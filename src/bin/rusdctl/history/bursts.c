@@ -27,6 +27,7 @@ burst_extend(Burst *burst, const Burst *later)
 		common++;
 	burst->prefix_length = common;
 	burst->keys += later->keys;
+	burst->has_kubernetes |= later->has_kubernetes;
 	burst->last_revision = later->last_revision;
 	burst->last_ms = later->last_ms;
 }

@@ -29,6 +29,7 @@ typedef struct Burst
 	int64_t first_revision, last_revision;
 	uint64_t first_ms, last_ms; /* 0: unknown */
 	int64_t undo_after;         /* a revision before the burst, even if its start is blurred */
+	bool has_kubernetes;
 	size_t prefix_length;
 	uint8_t prefix[BURST_PREFIX_BYTES_MAX]; /* common to all keys */
 } Burst;

@@ -332,6 +332,7 @@ add_to_run(History *history, const KeyChange *change)
 				 .last_revision = change->revision,
 				 .first_ms = change->wall_ms,
 				 .last_ms = change->wall_ms,
+				 .has_kubernetes = is_kubernetes_object(change->kv.key, change->previous.value),
 				 .prefix_length = Min(change->kv.key.length, BURST_PREFIX_BYTES_MAX)};
 
 	if (last != NULL && is_new &&
@@ -431,6 +432,9 @@ advise_undo(const Selection *listed, const Burst *burst, const ChangeReach *reac
 		ctl_complain(
 			"Their values are compacted.  Preview their recovery from an older snapshot:%s",
 			command_line("recover", &selection, "", "--snapshot=FILE"));
+	/* Kubernetes deletes one key per revision. */
+	else if (burst->has_kubernetes && !is_one_revision)
+		ctl_complain(KUBERNETES_ADVICE ".  It shows how to find a revision before the first mark.");
 	else
 		ctl_complain(
 			"Preview their recovery, which also returns other keys that were deleted %s:%s",

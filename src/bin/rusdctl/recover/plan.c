@@ -6,6 +6,7 @@
  */
 #include "rusd_fe.h"
 
+#include "../advise.h"
 #include "base/utils/glob.h"
 #include "base/utils/progress.h"
 #include "recover.h"
@@ -76,7 +77,10 @@ choose_action(const Plan *plan, const KeyState *now, const KeyState *wanted,
 static void
 add_step(Plan *plan, Step step, BatchSize *batch)
 {
+	bool is_kubernetes = is_kubernetes_object(step.after.key, step.after.value);
+
 	plan->totals[step.action]++;
+	plan->has_kubernetes |= is_kubernetes;
 	if (is_write(step.action))
 	{
 		size_t bytes = step_bytes(&step);
@@ -87,6 +91,7 @@ add_step(Plan *plan, Step step, BatchSize *batch)
 		batch->ops++;
 		batch->bytes += bytes;
 		plan->writes++;
+		plan->writes_kubernetes |= is_kubernetes;
 		plan->write_bytes += bytes;
 	}
 	else

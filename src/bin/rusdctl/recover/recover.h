@@ -144,7 +144,9 @@ typedef struct Plan
 	uint64_t stale_keys;
 
 	/* Set by plan_build(). */
-	KeyFile steps; /* in key order */
+	KeyFile steps;       /* in key order */
+	bool has_kubernetes; /* in any step */
+	bool writes_kubernetes;
 	uint64_t totals[ACTION_COUNT];
 	uint64_t writes;
 	uint64_t write_bytes;

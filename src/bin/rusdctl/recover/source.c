@@ -6,6 +6,7 @@
  */
 #include "rusd_fe.h"
 
+#include "../advise.h"
 #include "../history/changes.h"
 #include "../remotearchive.h"
 #include "../snapshot.h"
@@ -459,6 +460,16 @@ compare_later_puts(Plan *plan, KeyFile *puts, bool will_apply)
 				 value_checksum(step.after.value) != put.create_revision && plan->stale_keys++ == 0)
 			example = quoted(put.key.data, put.key.length);
 	}
+	/* Both warnings below advise the last values, which Kubernetes may have marked for deletion. */
+	if (plan->has_kubernetes)
+	{
+		if (example != NULL || missed > 0)
+			defer_warning(
+				ctl_printf("the plan omits the changes to %s between revision %" PRId64
+						   " and the delete, which include any marks for deletion by Kubernetes",
+						   keys_text(plan->stale_keys + missed), plan->source_revision));
+		return;
+	}
 	if (example != NULL)
 		defer_warning(ctl_printf(
 			"the plan has stale values for %s, such as %s, changed between revision %" PRId64
@@ -484,6 +495,9 @@ check_stale_values(Plan *plan, bool will_apply)
 	KeyFile puts;
 	bool was_read;
 
+	if (plan->is_undelete && plan->writes_kubernetes)
+		defer_warning("the plan has the last values of deleted keys.  " KUBERNETES_ADVICE
+					  ", unless the keys were deleted directly in the store");
 	/* The revisions of another cluster say nothing about this one. */
 	if (plan->source_cluster_id != 0 && plan->source_cluster_id != plan->cluster_id)
 		return;
@@ -502,9 +516,11 @@ check_stale_values(Plan *plan, bool will_apply)
 	plan->is_stale_known = was_read && !reach.is_truncated && !reach.has_gap;
 	if (!plan->is_stale_known && plan->stale_keys == 0 && !plan->is_undelete &&
 		plan->totals[ACTION_CREATE] > 0)
-		defer_warning(
-			ctl_printf("values may be stale, because the cluster's changes after revision "
-					   "%" PRId64 " could not be read (%s): --deleted-since returns the "
-					   "last values from a source that has the deletes",
-					   plan->source_revision, was_read ? "compacted" : error));
+		defer_warning(ctl_printf(
+			"values may be stale, because the cluster's changes after revision "
+			"%" PRId64 " could not be read (%s)%s",
+			plan->source_revision, was_read ? "compacted" : error,
+			plan->has_kubernetes
+				? ""
+				: ": --deleted-since returns the last values from a source that has the deletes"));
 }

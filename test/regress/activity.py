@@ -144,6 +144,24 @@ def test_whole_connections(ctl: str, server: str) -> None:
             c.close()
 
 
+def test_idle_watches_share_a_row(ctl: str, server: str) -> None:
+    def rows(*words: str) -> list[str]:
+        return [" ".join(row.split()) for row in told(ctl, own, "activity", *words).splitlines() if " Watch " in row or " Lock " in row]
+
+    with node.Node(server) as own:
+        clients = [node.Client(own.endpoint) for _ in range(4)]
+        streams = [watch(client, b"w/") for client in clients]
+        lock(clients[0], b"l").result()
+        streams.append(lock(clients[3], b"l"))
+        find(ctl, own, "Lock", "turn")
+        waiting, idle = rows()
+        node.check(" Lock +1 " in waiting and "127.0.0.1 (3 connections)" in idle and idle.split()[-2] == "3", "%s\n%s" % (waiting, idle))
+        node.check(len(rows("--all")) == 4 and len(rows("--requests")) == 5, "rows are folded although all were asked for")
+        node.check(told(ctl, own, "activity", "-w", "fields").count('"Watches" : 1') == 4, "a format for scripts is folded")
+        for client in clients:
+            client.close()
+
+
 def test_rights(ctl: str, server: str) -> None:
     """Users are named, also in what clients are told.  Nobody but an administrator sees or ends anything."""
     with node.Node(server) as guarded:

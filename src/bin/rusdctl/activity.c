@@ -29,6 +29,8 @@ typedef struct Line
 	const Rusdpb__ActivityConnection *connection;
 	const Rusdpb__ActivityCall *call; /* NULL if no call is in progress */
 	Counters counters;
+	uint64_t watches, leases;
+	size_t folded; /* further connections whose numbers it includes */
 } Line;
 
 typedef struct Lines
@@ -115,17 +117,20 @@ static struct
 	const char *sort;
 	bool per_request;
 	bool follow;
+	bool all;
 } options = {.sort = "age"};
 
-Flag activity_flags[] = {{"follow", FLAG_BOOL, &options.follow,
-						  "refresh every second, showing requests and bytes per second"},
-						 {"requests", FLAG_BOOL, &options.per_request,
-						  "show one line per request instead of per connection"},
-						 {"sort", FLAG_TEXT, &options.sort,
-						  "sort by age (longest-running request), requests, received, sent, held, "
-						  "watches, leases or client",
-						  "age"},
-						 {0}};
+Flag activity_flags[] = {
+	{"all", FLAG_BOOL, &options.all, "show each connection that has only idle watches"},
+	{"follow", FLAG_BOOL, &options.follow,
+	 "refresh every second, showing requests and bytes per second"},
+	{"requests", FLAG_BOOL, &options.per_request,
+	 "show one line per request instead of per connection"},
+	{"sort", FLAG_TEXT, &options.sort,
+	 "sort by age (longest-running request), requests, received, sent, held, "
+	 "watches, leases or client",
+	 "age"},
+	{0}};
 
 /* ---- lines ---- */
 
@@ -160,7 +165,9 @@ make_lines(const Answers *responses)
 			const Rusdpb__ActivityConnection *c = reply->connections[k];
 			Line line = {.member = reply->member,
 						 .connection = c,
-						 .counters = {c->requests, c->received_bytes, c->sent_bytes, c->held_ms}};
+						 .counters = {c->requests, c->received_bytes, c->sent_bytes, c->held_ms},
+						 .watches = c->watches,
+						 .leases = c->leases};
 			size_t oldest = 0;
 
 			for (size_t n = 0; options.per_request && n < c->n_calls; n++)
@@ -179,6 +186,69 @@ make_lines(const Answers *responses)
 		}
 	}
 	return lines;
+}
+
+/* ---- idle watches: an API server has a connection for each resource ---- */
+
+static int
+host_length(const Rusdpb__ActivityConnection *c)
+{
+	const char *port = strrchr(c->address, ':');
+
+	return (int) (port != NULL ? (size_t) (port - c->address) : strlen(c->address));
+}
+
+static bool
+is_idle_watch(const Line *line)
+{
+	return line->watches > 0 && line->call != NULL && !is_awaited(line->call);
+}
+
+/* Lines that can be folded together are equal. */
+static int
+compare_clients(const void *a, const void *b)
+{
+	const Line *first = a, *second = b;
+	const Rusdpb__ActivityConnection *one = first->connection, *other = second->connection;
+	int orders[] = {is_idle_watch(first) - is_idle_watch(second),
+					strcmp(first->member, second->member),
+					strcmp(one->user, other->user),
+					strcmp(one->program, other->program),
+					host_length(one) - host_length(other),
+					strncmp(one->address, other->address, (size_t) host_length(one))};
+	size_t i = 0;
+
+	while (i + 1 < lengthof(orders) && orders[i] == 0)
+		i++;
+	return orders[i];
+}
+
+static void
+fold_idle_watches(Lines *lines)
+{
+	size_t count = 0;
+
+	qsort(lines->items, lines->count, sizeof(*lines->items), compare_clients);
+	for (const Line *line = lines->items; line < lines->items + lines->count; line++)
+	{
+		Line *last = &lines->items[Max(count, 1) - 1];
+
+		if (count == 0 || !is_idle_watch(line) || compare_clients(last, line) != 0)
+		{
+			lines->items[count++] = *line;
+			continue;
+		}
+		last->folded++;
+		last->watches += line->watches;
+		last->leases += line->leases;
+		last->counters.requests += line->counters.requests;
+		last->counters.received += line->counters.received;
+		last->counters.sent += line->counters.sent;
+		last->counters.held += line->counters.held;
+		if (line->call->age_ms > last->call->age_ms)
+			last->call = line->call;
+	}
+	lines->count = count;
 }
 
 /* ---- order ---- */
@@ -206,9 +276,9 @@ sort_weight(const Line *line)
 		case 4:
 			return line->counters.held;
 		case 5:
-			return line->connection->watches;
+			return line->watches;
 		case 6:
-			return line->connection->leases;
+			return line->leases;
 		default:
 			return 0;
 	}
@@ -274,23 +344,28 @@ print_lines(const Lines *lines)
 		const Rusdpb__ActivityConnection *c = line->connection;
 		const Rusdpb__ActivityCall *call = line->call;
 		const char *method = call != NULL ? call->method : "";
-		const char *const row[] = {line->member,
-								   c->address,
-								   c->user,
-								   c->program,
-								   !options.per_request && c->n_calls > 1
-									   ? ctl_printf("%s +%zu", method, c->n_calls - 1)
-									   : method,
-								   format_age(call != NULL ? call->age_ms : c->wait_ms),
-								   call != NULL ? call->waits_for : c->wait_event,
-								   decimal(line->counters.requests),
-								   human_bytes(line->counters.received),
-								   human_bytes(line->counters.sent),
-								   format_age(line->counters.held),
-								   decimal(c->watches),
-								   decimal(c->leases),
-								   call != NULL ? call->id : c->id,
-								   call != NULL ? format_keys(call) : ""};
+		const char *const row[] = {
+			line->member,
+			line->folded > 0
+				? ctl_printf("%.*s (%zu connections)", host_length(c), c->address, line->folded + 1)
+				: c->address,
+			c->user,
+			c->program,
+			!options.per_request && line->folded == 0 && c->n_calls > 1
+				? ctl_printf("%s +%zu", method, c->n_calls - 1)
+				: method,
+			format_age(call != NULL ? call->age_ms : c->wait_ms),
+			call != NULL ? call->waits_for : c->wait_event,
+			decimal(line->counters.requests),
+			human_bytes(line->counters.received),
+			human_bytes(line->counters.sent),
+			format_age(line->counters.held),
+			decimal(line->watches),
+			decimal(line->leases),
+			line->folded > 0 ? ""
+			: call != NULL   ? call->id
+							 : c->id,
+			call != NULL && line->folded == 0 ? format_keys(call) : ""};
 
 		table_add(&table, row);
 	}
@@ -388,6 +463,8 @@ activity_show(const Answers *responses)
 	lines = make_lines(responses);
 	if (options.follow)
 		compute_rates(&lines);
+	if (!options.all && !options.per_request && ctl.format != OUTPUT_FIELDS)
+		fold_idle_watches(&lines);
 	qsort(lines.items, lines.count, sizeof(*lines.items), compare_lines);
 	if (ctl.format == OUTPUT_FIELDS)
 	{

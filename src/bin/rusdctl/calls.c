@@ -202,7 +202,7 @@ ctl_prefetch(const RpcMethod *method, Call *calls, size_t count)
 Client *
 ctl_await(const char *endpoint, CtlError *error)
 {
-	static int64_t end;
+	static _Atomic int64_t end;
 
 	if (end == 0)
 		end = client_now() + ctl.command_timeout;

@@ -7,6 +7,7 @@
 #include "rusd_fe.h"
 
 #include <ctype.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <unistd.h>
 
@@ -175,11 +176,15 @@ static bool
 start_tls(Connection *c, ConnectOptions *options, const char *protocol, const OutboundWait *wait)
 {
 	const char *name = options->server_name != NULL ? options->server_name : c->server.host;
-	char *error = options->context == NULL ? connection_load_files(options) : NULL;
-	Status status = error != NULL
-						? outbound_fail(&c->stream, RUSD_INVALID, error)
-						: outbound_handshake(&c->stream, options->context, name, protocol, wait);
+	static pthread_mutex_t loading = PTHREAD_MUTEX_INITIALIZER;
+	Status status;
+	char *error;
 
+	pthread_mutex_lock(&loading);
+	error = options->context == NULL ? connection_load_files(options) : NULL;
+	pthread_mutex_unlock(&loading);
+	status = error != NULL ? outbound_fail(&c->stream, RUSD_INVALID, error)
+						   : outbound_handshake(&c->stream, options->context, name, protocol, wait);
 	free(error);
 	c->is_transient = status == RUSD_TIMEOUT;
 	return status == RUSD_OK ||

@@ -223,6 +223,12 @@ printf_like(1, 2) extern char *ctl_printf(const char *format, ...);
 extern const void *ctl_mark(void);
 extern void ctl_release(const void *mark);
 extern void ctl_keep(ProtobufCMessage *answer); /* until then */
+/*
+ * Runs `work` on each of `count` items of `size` bytes at once, in threads, and waits for all [ctl-20].
+ * It may allocate, connect and call, but must not print or use the connection of ctl_call().  Call
+ * ctl_know_password() first.
+ */
+extern void ctl_at_once(void (*work)(void *item), void *items, size_t count, size_t size);
 
 /*
  * Was the program called as etcdctl?  Under this name it prints the same tables as etcdctl, because
@@ -645,8 +651,7 @@ typedef struct Answers
 	const ProtobufCMessage **replies;
 	const char **errors;
 	size_t count;
-	bool *is_starting; /* only for Status; then the error has the progress of the start */
-	bool failed;       /* at least one endpoint has not answered */
+	bool failed; /* at least one endpoint has not answered */
 } Answers;
 
 extern bool whole_cluster; /* whether --cluster was given */
@@ -687,8 +692,7 @@ extern void *ask_member(MemberLink *member, const RpcMethod *method,
 /* The same with ctl_try_all(). */
 extern void ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t count);
 /*
- * Asks all members, one after the other.  The answer or error of a member has the same index as the
- * member.
+ * Asks all members at once.  The answer or error of a member has the same index as the member.
  */
 extern Answers ask_members(MemberLink *members, size_t count, const RpcMethod *method,
 						   const ProtobufCMessage *request);

@@ -16,8 +16,56 @@
 
 static const Etcdserverpb__MemberListResponse *any_member_list(void);
 
-static Answers ask_all(const Endpoint *endpoints, size_t count, const RpcMethod *method,
-					   const ProtobufCMessage *request, const char *what);
+/* One endpoint's part of a command that asks all at once. */
+typedef struct Inquiry
+{
+	Endpoint endpoint;
+	MemberLink *link; /* for ask_members() */
+	const RpcMethod *method;
+	Call call;
+	Client *client;
+	bool is_starting;
+	int64_t took_ns; /* for endpoint health */
+
+	/* For the status table.  Each result may stay NULL. */
+	bool wants_details;
+	const char *metrics;
+	const char *version;
+	const Etcdserverpb__MemberListResponse *list;
+} Inquiry;
+
+static Answers ask_all(Inquiry *inquiries, const Endpoint *endpoints, size_t count,
+					   const char *what);
+
+/* Returns `count` copies of `model`, for ctl_at_once(). */
+static Inquiry *
+inquiries_begin(size_t count, Inquiry model)
+{
+	Inquiry *inquiries = ctl_alloc(count * sizeof(*inquiries));
+
+	ctl_know_password(&ctl.access);
+	for (size_t i = 0; i < count; i++)
+		inquiries[i] = model;
+	return inquiries;
+}
+
+static Answers
+answers_of(const Inquiry *inquiries, size_t count)
+{
+	Endpoint *endpoints = ctl_alloc((count + 1) * sizeof(*endpoints));
+	Answers answers = {.endpoints = endpoints, .count = count};
+
+	answers.replies = ctl_alloc((count + 1) * sizeof(*answers.replies));
+	answers.errors = ctl_alloc((count + 1) * sizeof(*answers.errors));
+	for (size_t i = 0; i < count; i++)
+	{
+		endpoints[i] = inquiries[i].endpoint;
+		answers.replies[i] = inquiries[i].call.reply;
+		answers.errors[i] = answers.replies[i] == NULL ? inquiries[i].call.error.text : NULL;
+		answers.failed |= answers.errors[i] != NULL;
+	}
+	return answers;
+}
 
 MemberLink *
 all_members(size_t *count)
@@ -89,29 +137,30 @@ ask_member(MemberLink *member, const RpcMethod *method, const ProtobufCMessage *
 
 static const char *explain_failure(const char *endpoint, const char *error, bool *is_starting);
 
+static void
+inquire_of_member(void *item)
+{
+	Inquiry *inquiry = item;
+
+	ask_member_all(inquiry->link, inquiry->method, &inquiry->call, 1);
+	inquiry->endpoint = inquiry->link->endpoint;
+	/* A member that fetches a snapshot at its start shows its progress only there. */
+	if (inquiry->method == &activity_method && inquiry->call.error.status == RUSD_DEADLINE_EXCEEDED)
+		inquiry->call.error.text = explain_failure(inquiry->endpoint.address,
+												   inquiry->call.error.text, &inquiry->is_starting);
+}
+
 Answers
 ask_members(MemberLink *members, size_t count, const RpcMethod *method,
 			const ProtobufCMessage *request)
 {
-	Endpoint *endpoints = ctl_alloc((count + 1) * sizeof(*endpoints));
-	Answers answers = {.endpoints = endpoints, .count = count};
+	Inquiry *inquiries =
+		inquiries_begin(count, (Inquiry){.method = method, .call.request = request});
 
-	answers.replies = ctl_alloc((count + 1) * sizeof(*answers.replies));
-	answers.errors = ctl_alloc((count + 1) * sizeof(*answers.errors));
 	for (size_t i = 0; i < count; i++)
-	{
-		CtlError error = {0};
-
-		answers.replies[i] = ask_member(&members[i], method, request, &error);
-		answers.errors[i] = error.text;
-		/* A member that fetches a snapshot at its start shows its progress only there. */
-		if (method == &activity_method && error.status == RUSD_DEADLINE_EXCEEDED)
-			answers.errors[i] =
-				explain_failure(members[i].endpoint.address, error.text, &(bool){0});
-		endpoints[i] = members[i].endpoint;
-		answers.failed |= answers.replies[i] == NULL;
-	}
-	return answers;
+		inquiries[i].link = &members[i];
+	ctl_at_once(inquire_of_member, inquiries, count, sizeof(*inquiries));
+	return answers_of(inquiries, count);
 }
 
 void
@@ -260,13 +309,69 @@ error_of_witness(const Answers *a)
 	return "";
 }
 
-static void
-print_status_table(const Answers *a)
+/* Does the member advertise this endpoint, which may lack its scheme? */
+static bool
+advertises(const Etcdserverpb__Member *member, const char *address)
 {
-	static const char *const head[] = {"ENDPOINT", "ID",        "ROLE",       "STATE",
-									   "LAG",      "RAFT TERM", "RAFT INDEX", "VERSION",
-									   "DB SIZE",  "IN USE",    "QUOTA",      "ERRORS"};
+	for (size_t i = 0; i < member->n_clienturls; i++)
+	{
+		const char *url = member->clienturls[i], *host = strstr(url, "://");
+
+		if (strcmp(url, address) == 0 || (host != NULL && strcmp(host + 3, address) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* A learner or an unreachable member has no list of its own. */
+static const char *
+name_of(const Inquiry *all, size_t count, const Inquiry *one)
+{
+	const Etcdserverpb__StatusResponse *status = one->call.reply;
+
+	if (one->endpoint.member != NULL)
+		return one->endpoint.member->name;
+	for (const Inquiry *other = all; other < all + count; other++)
+		for (size_t i = 0; other->list != NULL && i < other->list->n_members; i++)
+			if (status != NULL ? other->list->members[i]->id == endpoint_member_of(status)
+							   : advertises(other->list->members[i], one->endpoint.address))
+				return other->list->members[i]->name;
+	return "";
+}
+
+static void
+add_silent_row(Table *table, const Answers *a, const Inquiry *inquiry, const char *name,
+			   uint64_t term)
+{
+	const Etcdserverpb__Member *m = inquiry->endpoint.member;
+	const char *address = inquiry->endpoint.address, *error = "", *state = "not started";
+	const char *role = m != NULL && m->islearner ? "learner" : "";
+
+	if (m != NULL && is_witness(m))
+	{
+		role = "witness";
+		error = error_of_witness(a);
+		state = *error != '\0' ? "ill" : term == 0 ? "unknown" : "ok";
+	}
+	else if (*address != '\0')
+	{
+		error = inquiry->call.error.text + (inquiry->is_starting ? strlen(STARTING) : 0);
+		state = inquiry->is_starting ? "starting" : "unreachable";
+	}
+	if (m != NULL && *address == '\0')
+		address = joined(m->peerurls, m->n_peerurls, ",");
+	table_add(table, (const char *const[]){address, m != NULL ? hex_id(m->id) : "", role, state, "",
+										   "", "", "", "", "", "", error, name, ""});
+}
+
+static void
+print_status_table(const Answers *a, const Inquiry *inquiries)
+{
+	static const char *const head[] = {
+		"ENDPOINT", "ID",      "ROLE",   "STATE", "LAG",    "RAFT TERM", "RAFT INDEX",
+		"VERSION",  "DB SIZE", "IN USE", "QUOTA", "ERRORS", "NAME",      "RUSD VERSION"};
 	Table table = table_begin(head, lengthof(head));
+	const Etcdserverpb__StatusResponse *leader = NULL;
 	uint64_t term = 0, index = 0; /* the highest of all answers */
 
 	for (size_t i = 0; i < a->count; i++)
@@ -275,41 +380,21 @@ print_status_table(const Answers *a)
 
 		term = Max(term, r != NULL ? r->raftterm : 0);
 		index = Max(index, r != NULL ? r->raftindex : 0);
+		if (r != NULL && r->leader == endpoint_member_of(r) && r->raftterm == term)
+			leader = r;
 	}
+	/* A follower's index is higher only because it has responded later, as after a restart. */
+	if (leader != NULL && leader->raftterm == term)
+		index = leader->raftindex;
 	for (size_t i = 0; i < a->count; i++)
 	{
-		const Etcdserverpb__StatusResponse *r =
-			(const Etcdserverpb__StatusResponse *) a->replies[i];
+		const Etcdserverpb__StatusResponse *r = (const void *) a->replies[i];
+		const char *name = name_of(inquiries, a->count, &inquiries[i]);
 		uint64_t lag;
 
 		if (r == NULL)
 		{
-			const Etcdserverpb__Member *m = a->endpoints[i].member;
-			const char *address = a->endpoints[i].address;
-			bool started = *address != '\0';
-			bool is_starting = a->is_starting[i];
-
-			if (m != NULL && is_witness(m))
-			{
-				const char *error = error_of_witness(a);
-
-				table_add(&table, (const char *const[]){m->peerurls[0], hex_id(m->id), "witness",
-														*error != '\0' ? "ill"
-														: term == 0    ? "unknown"
-																	   : "ok",
-														"", "", "", "", "", "", "", error});
-				continue;
-			}
-			table_add(&table,
-					  (const char *const[]){
-						  started ? address : joined(m->peerurls, m->n_peerurls, ","),
-						  m != NULL ? hex_id(m->id) : "",
-						  m != NULL && m->islearner ? "learner" : "",
-						  is_starting ? "starting"
-						  : started   ? "unreachable"
-									  : "not started",
-						  "", "", "", "", "", "", "",
-						  started ? a->errors[i] + (is_starting ? strlen(STARTING) : 0) : ""});
+			add_silent_row(&table, a, &inquiries[i], name, term);
 			continue;
 		}
 		lag = index - Min(index, r->raftappliedindex);
@@ -322,7 +407,8 @@ print_status_table(const Answers *a)
 							  decimal(r->raftindex), r->version, human_bytes((uint64_t) r->dbsize),
 							  human_bytes((uint64_t) r->dbsizeinuse),
 							  r->dbsizequota > 0 ? human_bytes((uint64_t) r->dbsizequota) : "",
-							  joined(r->errors, r->n_errors, ", ")});
+							  joined(r->errors, r->n_errors, ", "), name,
+							  inquiries[i].version != NULL ? inquiries[i].version : ""});
 	}
 	print_table(&table);
 }
@@ -430,19 +516,13 @@ print_notices(const char *address, const char *metrics)
 
 /* Repairs and notices are not in the Status response, so that the member stays ok. */
 static void
-print_footnotes(const Answers *a)
+print_footnotes(const Inquiry *inquiries, size_t count)
 {
-	for (size_t i = 0; i < a->count; i++)
+	for (size_t i = 0; i < count; i++)
 	{
-		const char *address = a->endpoints[i].address;
+		const char *address = inquiries[i].endpoint.address, *page = inquiries[i].metrics;
 		const char *all = "";
-		const char *page;
 
-		if (a->replies[i] == NULL)
-			continue;
-		page =
-			http_get(address, "/metrics", &ctl.access.connect,
-					 Min(Min(ctl.dial_timeout, ctl.command_timeout), 2 * NS_PER_S), &(CtlError){0});
 		for (RepairFile file = 0; page != NULL && file < REPAIR_FILE_COUNT; file++)
 		{
 			uint64_t found = metric_of_file(page, "rusd_corruptions_total", file);
@@ -470,6 +550,7 @@ endpoint_run_status(int argc, char **argv)
 	Field fields[STATUS_FIELDS];
 	const Endpoint *endpoints;
 	size_t count;
+	Inquiry *inquiries;
 	Table table;
 	Answers a;
 
@@ -478,12 +559,15 @@ endpoint_run_status(int argc, char **argv)
 	/* A script for etcd may take any error for a failed member. */
 	request.warnings = !is_etcdctl();
 	endpoints = chosen_endpoints(for_people, &count);
-	a = ask_all(endpoints, count, &status_method, &request.base, for_people ? NULL : "status");
+	inquiries = inquiries_begin(count, (Inquiry){.method = &status_method,
+												 .call.request = &request.base,
+												 .wants_details = for_people});
+	a = ask_all(inquiries, endpoints, count, for_people ? NULL : "status");
 	if (for_people)
 	{
-		print_status_table(&a);
+		print_status_table(&a, inquiries);
 		print_upgrade(&a);
-		print_footnotes(&a);
+		print_footnotes(inquiries, count);
 	}
 	if (for_people || print_answers_encoded(&a, "Status"))
 		return a.failed ? EXIT_ERROR : 0;
@@ -589,36 +673,77 @@ chosen_endpoints(bool all, size_t *count)
 	return list;
 }
 
+static void
+inquiry_connect(void *item)
+{
+	Inquiry *inquiry = item;
+
+	if (*inquiry->endpoint.address != '\0')
+		inquiry->client = ctl_await(inquiry->endpoint.address, &inquiry->call.error);
+}
+
+static void
+fetch_details(Inquiry *inquiry)
+{
+	static const char series[] = "\nrusd_version{version=\"";
+	const Etcdserverpb__MemberListRequest members = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+	Rusdpb__FiguresRequest request = RUSDPB__FIGURES_REQUEST__INIT;
+	const Rusdpb__FiguresResponse *figures;
+	const char *at;
+
+	if (inquiry->endpoint.member == NULL)
+		inquiry->list =
+			ctl_try(inquiry->client, &member_list_method, &members.base, &(CtlError){0});
+	inquiry->metrics =
+		http_get(inquiry->endpoint.address, "/metrics", &ctl.access.connect,
+				 Min(Min(ctl.dial_timeout, ctl.command_timeout), 2 * NS_PER_S), &(CtlError){0});
+	if (inquiry->metrics != NULL && (at = strstr(inquiry->metrics, series)) != NULL)
+	{
+		at += strlen(series);
+		inquiry->version = ctl_printf("%.*s", (int) strcspn(at, "\"\n"), at);
+		return;
+	}
+	/* With --listen-client-http-urls the port has no pages.  This call needs the root role. */
+	request.since_ms = INT64_MAX;
+	figures = ctl_try(inquiry->client, &figures_method, &request.base, &(CtlError){0});
+	inquiry->version = figures != NULL ? figures->version : NULL;
+}
+
+static void
+inquiry_ask(void *item)
+{
+	Inquiry *inquiry = item;
+	Call *call = &inquiry->call;
+
+	if (inquiry->client != NULL)
+		call->reply = ctl_try(inquiry->client, inquiry->method, call->request, &call->error);
+	if (call->reply != NULL && inquiry->wants_details)
+		fetch_details(inquiry);
+	client_close(inquiry->client);
+	if (call->reply == NULL && call->error.text != NULL && inquiry->method == &status_method)
+		call->error.text =
+			explain_failure(inquiry->endpoint.address, call->error.text, &inquiry->is_starting);
+}
+
 /*
  * Sends the request to all endpoints, and prints errors.  `what` is the word for the request in
  * these errors, such as "status".  If it is NULL, no errors are printed.
  */
 static Answers
-ask_all(const Endpoint *endpoints, size_t count, const RpcMethod *method,
-		const ProtobufCMessage *request, const char *what)
+ask_all(Inquiry *inquiries, const Endpoint *endpoints, size_t count, const char *what)
 {
-	Answers a = {.endpoints = endpoints, .count = count};
+	Answers a;
 
-	a.replies = ctl_alloc((count + 1) * sizeof(*a.replies));
-	a.errors = ctl_alloc((count + 1) * sizeof(*a.errors));
-	a.is_starting = ctl_alloc(count + 1);
 	for (size_t i = 0; i < count; i++)
-	{
-		CtlError error;
-
-		if (*endpoints[i].address == '\0')
-			continue;
-		a.replies[i] = ctl_ask(endpoints[i].address, method, request, &error);
-		if (a.replies[i] != NULL)
-			continue;
-		a.errors[i] = error.text;
-		if (method == &status_method)
-			a.errors[i] = explain_failure(endpoints[i].address, error.text, &a.is_starting[i]);
-		if (what != NULL)
+		inquiries[i].endpoint = endpoints[i];
+	/* Connections and logins take different times, but the responses should show one moment. */
+	ctl_at_once(inquiry_connect, inquiries, count, sizeof(*inquiries));
+	ctl_at_once(inquiry_ask, inquiries, count, sizeof(*inquiries));
+	a = answers_of(inquiries, count);
+	for (size_t i = 0; i < count && what != NULL; i++)
+		if (a.errors[i] != NULL)
 			ctl_complain("Failed to get the %s of endpoint %s (%s)", what, endpoints[i].address,
 						 a.errors[i]);
-		a.failed = true;
-	}
 	return a;
 }
 
@@ -670,7 +795,9 @@ endpoint_run_hashkv(int argc, char **argv)
 	expect_no_arguments(argc, "endpoint hashkv");
 	request.revision = hash_revision;
 	endpoints = chosen_endpoints(false, &count);
-	a = ask_all(endpoints, count, &hashkv_method, &request.base, "hash");
+	a = ask_all(
+		inquiries_begin(count, (Inquiry){.method = &hashkv_method, .call.request = &request.base}),
+		endpoints, count, "hash");
 	is_encoded = print_answers_encoded(&a, "HashKV");
 	for (size_t i = 0; i < count; i++)
 	{
@@ -736,6 +863,16 @@ ailment(const char *endpoint)
 	return error;
 }
 
+static void
+inquire_of_health(void *item)
+{
+	Inquiry *inquiry = item;
+	int64_t began = client_now();
+
+	inquiry->call.error.text = ailment(inquiry->endpoint.address);
+	inquiry->took_ns = client_now() - began;
+}
+
 static int
 run_health(int argc, char **argv)
 {
@@ -746,6 +883,7 @@ run_health(int argc, char **argv)
 	Table table = table_for(fields, lengthof(fields));
 	const Endpoint *endpoints;
 	size_t count;
+	Inquiry *inquiries;
 	bool ill = false;
 
 	(void) argv;
@@ -755,12 +893,15 @@ run_health(int argc, char **argv)
 			EXIT_UNSUPPORTED,
 			"protobuf not supported as output format: etcd has no protobuf message for health");
 	endpoints = chosen_endpoints(false, &count);
+	inquiries = inquiries_begin(count, (Inquiry){0});
+	for (size_t i = 0; i < count; i++)
+		inquiries[i].endpoint = endpoints[i];
+	ctl_at_once(inquire_of_health, inquiries, count, sizeof(*inquiries));
 	for (size_t i = 0; i < count; i++)
 	{
-		int64_t began = client_now();
 		const char *endpoint = endpoints[i].address;
-		const char *wrong = ailment(endpoint);
-		const char *took = go_duration(client_now() - began);
+		const char *wrong = inquiries[i].call.error.text;
+		const char *took = go_duration(inquiries[i].took_ns);
 
 		fields[0].text = endpoint;
 		fields[1].number = wrong == NULL;

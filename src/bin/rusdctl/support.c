@@ -20,6 +20,7 @@
 
 #include "base/port/forbidden.h"
 #include "base/port/fork.h"
+#include "base/port/thread.h"
 #include "base/utils/textfile.h"
 #include "base/utils/utf8.h"
 #include "ctl.h"
@@ -78,7 +79,7 @@ typedef struct Kept
 	max_align_t data[];
 } Kept;
 
-static Kept *kept;
+static _Thread_local Kept *kept;
 
 void *
 ctl_alloc(size_t size)
@@ -133,6 +134,60 @@ ctl_release(const void *mark)
 		if (k->answer != NULL)
 			protobuf_c_message_free_unpacked(k->answer, NULL);
 		free(k);
+	}
+}
+
+/* ---- threads ---- */
+
+#define STACK_BYTES (1 << 20)
+
+typedef struct Worker
+{
+	Thread thread;
+	bool has_thread;
+	void (*work)(void *item);
+	void *item;
+	Kept *kept;
+} Worker;
+
+static void *
+worker_main(void *arg)
+{
+	Worker *worker = arg;
+
+	worker->work(worker->item);
+	worker->kept = kept;
+	return NULL;
+}
+
+void
+ctl_at_once(void (*work)(void *item), void *items, size_t count, size_t size)
+{
+	Worker *workers = ctl_alloc(count * sizeof(*workers));
+
+	if (count > 1)
+		forbidden_calls_hide();
+	for (size_t i = 0; i < count; i++)
+	{
+		workers[i] = (Worker){.work = work, .item = (char *) items + i * size};
+		workers[i].has_thread = count > 1 && thread_start(&workers[i].thread, STACK_BYTES, 0,
+														  worker_main, &workers[i]) == 0;
+	}
+	for (Worker *worker = workers; worker < workers + count; worker++)
+	{
+		Kept **oldest = &worker->kept;
+
+		/* At a PID limit, the command is only slower. */
+		if (!worker->has_thread)
+		{
+			work(worker->item);
+			continue;
+		}
+		thread_join(&worker->thread);
+		while (*oldest != NULL)
+			oldest = &(*oldest)->next;
+		*oldest = kept;
+		kept = worker->kept;
 	}
 }
 

@@ -19,6 +19,7 @@
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -707,13 +708,25 @@ searches_run(Resolver *resolver, Search *searches, size_t count, uint64_t deadli
 	}
 }
 
+static int library_status;
+
+/* c-ares does not allow this in several threads at once. */
+static void
+init_library(void)
+{
+	library_status = ares_library_init(ARES_LIB_INIT_ALL);
+}
+
 void
 dns_lookup(DnsLookup *lookups, size_t count, uint64_t deadline_ns, const bool *is_done)
 {
 	Search *searches = calloc(count, sizeof(*searches));
-	int status = searches == NULL ? ARES_ENOMEM : ares_library_init(ARES_LIB_INIT_ALL);
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	Resolver resolver;
+	int status;
 
+	(void) pthread_once(&once, init_library);
+	status = searches == NULL ? ARES_ENOMEM : library_status;
 	for (size_t i = 0; i < count; i++)
 		lookups[i].error = status == ARES_SUCCESS ? TIMED_OUT : ares_strerror(status);
 	if (searches == NULL || status != ARES_SUCCESS)
@@ -737,5 +750,4 @@ dns_lookup(DnsLookup *lookups, size_t count, uint64_t deadline_ns, const bool *i
 	}
 	free(searches);
 	free(resolver.search);
-	ares_library_cleanup();
 }

@@ -1,6 +1,6 @@
 /*
  * timeline_int.h
- *	  What timeline.c contributes to the responses of admin.c.
+ *	  What timeline.c contributes to the responses of figures.c.
  *
  * src/backend/api/views/timeline_int.h
  */

@@ -14,6 +14,7 @@ import pytest
 
 from cluster import Cluster
 from node import Client, Node, check, wait_until
+from upgrade import LAST, released
 
 pytestmark = pytest.mark.slow
 
@@ -89,6 +90,25 @@ def test_survives(ctl: str, program: str) -> None:
         server.start()
         wait_until(lambda: server.logged("creating a new one"), "the log tells that the file was damaged")
         check(writes(ctl, server, "") == 0, "a damaged file is begun anew")
+
+
+def test_upgrade(ctl: str, program: str) -> None:
+    """The statistics of the previous release are kept, and rusdctl says what its server does not count."""
+    with Node(released(LAST), QUIET) as server:
+        put(server, b"/registry/pods/default/p", 7)
+        wait_until(lambda: writes(ctl, server, "pods") == 7, "the puts are counted", every=0.3)
+        done = subprocess.run([ctl, "--endpoints", server.endpoint, "usage", "--sort", "time"], capture_output=True, text=True)
+        check("pods" in done.stdout and "does not count examined bytes" in done.stderr, done)
+        before = [ask(ctl, server, *prefix) for prefix in ([], ["/registry/pods/"])]
+        server.program = program
+        for _ in range(2):          # the second start reads the converted file
+            server.stop()
+            server.start()
+            wait_until(lambda: writes(ctl, server, "pods") == 7, "the file is read", every=0.3)
+            for old, prefix in zip(before, ([], ["/registry/pods/"])):
+                new = ask(ctl, server, *prefix)
+                check(all(new[name][0] | {"time_ns": 0} == old[name][0] | {"time_ns": 0} for name in ("groups", "clients")), "%s was %s" % (new, old))
+        check(not server.logged("statistics"), "the conversion warns")
 
 
 @pytest.mark.smoke

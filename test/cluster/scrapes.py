@@ -1,4 +1,4 @@
-"""Compressed scrapes, and etcd's metrics of health checks, feature gates and client versions.
+"""Compressed scrapes, and etcd's metrics of health checks, feature gates, client versions and latencies.
 
 The tests named test_as_etcd_* also pass with --server=ETCD.
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import gzip
 import http.client
+import re
 import subprocess
 
 import pytest
@@ -108,6 +109,34 @@ def test_as_etcd_client_requests(program):
         assert len(list(responses)) == 2
         assert series(node, "etcd_server_client_requests_total") == {
             '{client_api_version="unknown",type="unary"}': 2, '{client_api_version="3.6",type="unary"}': 3, '{client_api_version="3.6",type="stream"}': 1}
+
+
+def test_as_etcd_latencies(program):
+    def counts(metric):
+        return {labels: value for labels, value in series(node, "etcd_server_%s_duration_seconds_count" % metric).items() if not re.search("Cluster|unknown", labels)}
+
+    def bounds(metric, labels):
+        prefix = '{%s,le="' % labels
+        return [key[len(prefix):-2] for key in series(node, "etcd_server_%s_duration_seconds_bucket" % metric) if key.startswith(prefix)]
+    with Node(program) as node:
+        client, before = Client(node.endpoint).connect(), {metric: counts(metric) for metric in ("request", "range", "apply")}
+        client.put(b"key", b"")
+        client.range(b"key")
+        assert error_of(client.range, b"key", revision=100) and error_of(client.call, "KV/Put", client.message("PutRequest", key=b"key", lease=7))
+        for operation in "request_range", "request_put":
+            client.call("KV/Txn", client.message("TxnRequest", success=[{operation: {"key": b"key"}}]))
+        client.call("Auth/RoleAdd", client.message("AuthRoleAddRequest", name="role"))
+        client.call("Maintenance/Status", client.message("StatusRequest"))
+        new = {metric: {labels: value - old.get(labels, 0) for labels, value in counts(metric).items() if value != old.get(labels)} for metric, old in before.items()}
+        # etcd counts the failed put as a success (D96).
+        assert sum(new["request"].pop('{success="%s",type="Put"}' % success, 0) for success in ("true", "false")) == 2
+        assert new["request"] == {'{success="false",type="Range"}': 1, **{'{success="true",type="%s"}' % name: 1 for name in ("Range", "ReadonlyTxn", "Txn", "AuthRoleAdd")}}
+        assert new["range"] == {'{success="true"}': 1, '{success="false"}': 1}
+        assert new["apply"] == {'{op="Put",success="false",version="v3"}': 1, **{'{op="%s",success="true",version="v3"}' % name: 1 for name in ("Put", "Txn", "AuthRoleAdd")}}
+        assert bounds("request", 'success="true",type="Put"') == ["%g" % (0.001 * 2 ** n) for n in range(14)] + ["+Inf"]
+        assert bounds("range", 'success="true"') == bounds("apply", 'op="Put",success="true",version="v3"') == ["%g" % (0.0001 * 2 ** n) for n in range(20)] + ["+Inf"]
+        client.close()
+        assert all(value > 0 for metric in before for value in counts(metric).values())
 
 
 def test_clients_cannot_add_series(node):

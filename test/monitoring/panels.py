@@ -113,7 +113,7 @@ def requests_are_shown_by_method(cluster: Cluster, prometheus: Prometheus) -> No
 
     def show_puts() -> bool:
         check(error_of(client.call, "KV/Put", client.message("PutRequest", key=b"k", lease=1)), "a put with an unknown lease succeeds")
-        return all(any(series["metric"]["grpc_method"] == "Put" for series in prometheus.get("query", query=query)["result"]) for query in queries)
+        return all(any("Put" in series["metric"].values() for series in prometheus.get("query", query=query)["result"]) for query in queries)
     check(len(queries) == len(titles), "a panel was renamed")
     try:
         wait_until(show_puts, "the request panels show puts", every=0.5)
@@ -152,8 +152,4 @@ def test_in_prometheus(cluster: Cluster) -> None:
         every_panel_has_data(prometheus)
         members_can_be_chosen(cluster, prometheus)
         healthy_members_raise_no_alert(prometheus)
-        for member in cluster.members.values():
-            member.stop()
-            member.flags += ["--metrics=extensive"]
-        cluster.start()
         requests_are_shown_by_method(cluster, prometheus)

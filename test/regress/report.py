@@ -1,6 +1,6 @@
 """rusdctl report: a page that a browser shows without an error or a request, and in which names of clients stay text.
 
-The members begin with figures of the last day, made here by the page of their format (doc/internals/formats/figures.md).
+The members begin with figures of the last day, made here in format 1 (doc/internals/formats/figures.md), which they convert.
 
 test/regress/report.py
 """
@@ -265,4 +265,4 @@ def test_in_a_browser(browser: str, ctl: str, cluster: Cluster, directory: str) 
     for width in WIDTHS:
         document = browse(browser, page, width, directory)
         check("<title>Report of an etcd cluster</title>" in document, "a key has changed the page")
-        check(document.count("<path class=\"m1\"") == 8, "each chart has a line for each member")
+        check(document.count("<path class=\"m1\"") == 10, "each chart has a line for each member")

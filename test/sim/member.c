@@ -211,7 +211,7 @@ fresh_memory(Member *member)
 		begin = (uint8_t *) shm->latches;
 		memset(begin, 0, (size_t) (shm->area_bytes - begin));
 		for (uint32_t slot = 0; slot < SIM_ACTORS; slot++)
-			memset(shm->areas[slot], 0, offsetof(BackendArea, users));
+			memset(shm->areas[slot], 0, offsetof(BackendArea, first_ranges));
 	}
 	shm->layout.buffer_count = buffers[sim_random(&random) % lengthof(buffers)];
 	if (shm->layout.buffer_count == 0)

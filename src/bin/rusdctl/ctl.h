@@ -73,6 +73,7 @@ typedef enum FlagKind
 	FLAG_LIST,   /* a text; if the option is given again, a comma and the new text are added */
 	FLAG_INT,
 	FLAG_DURATION, /* nanoseconds in an int64_t */
+	FLAG_SINCE,    /* the same, but also given as the time at which the period began */
 	/* all words after "--", as a char ** that ends with NULL; such a flag has the name "" */
 	FLAG_PROGRAM
 } FlagKind;
@@ -737,13 +738,19 @@ extern size_t budget_rows(const Rusdpb__Budget *budget, BudgetRow rows[BUDGET_RO
 
 /* Asks all members, and complains of each one that does not answer. */
 extern Answers fetch_traffic(const Rusdpb__UsageRequest *usage);
-/*
- * Adds up all answers.  `groups` and `clients` get a Rusdpb__TrafficSize for each name, and the
- * names with the most traffic come first.  Returns the first answer, or NULL if no member has
- * answered.
- */
-extern const Rusdpb__TrafficResponse *
-add_traffic(const Answers *answers, Rusdpb__TrafficSize *total, List *groups, List *clients);
+
+/* The sum of the members' responses. */
+typedef struct TrafficSums
+{
+	Rusdpb__TrafficSize total;
+	List groups; /* of Rusdpb__TrafficSize, the heaviest first */
+	List clients;
+	uint64_t since_ms; /* UINT64_MAX if no member has responded */
+} TrafficSums;
+
+extern TrafficSums add_traffic(const Answers *answers);
+/* Returns a duration with three or four digits, such as "250ms" or "2.204s". */
+extern const char *rounded_duration(uint64_t ns);
 /* Returns a time such as "21 Dec 01:00".  `ms` is in milliseconds since 1970. */
 extern const char *time_text(uint64_t ms);
 /* Returns a human-readable name for a prefix or a client. */

@@ -9,6 +9,8 @@
 #include <ctype.h>
 #include <stdarg.h>
 
+#include "base/port/clock.h"
+#include "base/utils/instant.h"
 #include "base/utils/spelling.h"
 #include "base/utils/units.h"
 #include "completion_scripts.h"
@@ -146,13 +148,10 @@ take_command_word(const Command *group, int *argc, char **argv)
 static void
 options_print(const Flag *flags)
 {
-	static const char *const value[] = {[FLAG_BOOL] = "",
-										[FLAG_TEXT] = "=TEXT",
-										[FLAG_SECRET] = "=TEXT",
-										[FLAG_LIST] = "=TEXT",
-										[FLAG_INT] = "=N",
-										[FLAG_DURATION] = "=TIME",
-										[FLAG_PROGRAM] = " PROGRAM..."};
+	static const char *const value[] = {[FLAG_BOOL] = "",        [FLAG_TEXT] = "=TEXT",
+										[FLAG_SECRET] = "=TEXT", [FLAG_LIST] = "=TEXT",
+										[FLAG_INT] = "=N",       [FLAG_DURATION] = "=TIME",
+										[FLAG_SINCE] = "=TIME",  [FLAG_PROGRAM] = " PROGRAM..."};
 	size_t widest = 0;
 
 	for (const Flag *f = flags; f->name != NULL; f++)
@@ -350,6 +349,25 @@ why_no_duration(const char *text)
 	return "invalid duration";
 }
 
+static bool
+parse_since(const char *text, int64_t *ago_ns, const char **why)
+{
+	uint64_t now_ms = clock_os.wall_ns(&clock_os) / NS_PER_MS;
+	char reason[INSTANT_TEXT_SIZE];
+	Instant instant;
+
+	if (duration_parse(text, ago_ns))
+		return true;
+	if (!instant_parse(text, now_ms, &instant, reason))
+	{
+		*why = ctl_printf("it %s", reason);
+		return false;
+	}
+	*why = "it is in the future";
+	*ago_ns = Max((int64_t) now_ms - (int64_t) instant.first_ms, 1) * NS_PER_MS;
+	return instant.first_ms <= now_ms;
+}
+
 /* If the text is wrong, *why is the error of Go. */
 static bool
 assign(Flag *flag, const char *text, const char **why)
@@ -371,6 +389,8 @@ assign(Flag *flag, const char *text, const char **why)
 				return true;
 			*why = ctl_printf("time: %s \"%s\"", why_no_duration(text), text);
 			return false;
+		case FLAG_SINCE:
+			return parse_since(text, flag->value, why);
 		case FLAG_PROGRAM:
 			break;
 	}

@@ -32,7 +32,14 @@ typedef struct Report
 	uint64_t from_ms; /* the time axis of all charts */
 	uint64_t to_ms;
 	List deletes; /* of Rusdpb__FiguresDelete, the newest first */
+	List slowest; /* of SlowRow, the slowest first */
 } Report;
+
+typedef struct SlowRow
+{
+	const Rusdpb__FiguresSlowRequest *request;
+	const char *member;
+} SlowRow;
 
 /* Members report statistics in steps of MS_PER_STEP.  Each step is one point of a chart. */
 typedef enum ChartUnit
@@ -76,7 +83,7 @@ count_text(uint64_t count, const char *noun)
 #define WIDTH 1000.0
 #define HEIGHT 100.0
 #define TIME_AXIS_LABELS 5
-/* Members do not measure sync times above this. */
+/* Members do not measure sync times and latencies above this. */
 #define LONGEST_SYNC_NS 8.192e9
 /* Steps further apart than this leave a gap in the line: the member was down in between. */
 #define GAP_MS (5 * MS_PER_STEP / 2)
@@ -275,7 +282,8 @@ static struct
 
 Flag report_flags[] = {
 	{"redact", FLAG_BOOL, &options.redact, "replace keys, clients and member names with numbers"},
-	{"since", FLAG_DURATION, &options.since, "period to report, at most one week (168h)", "24h"},
+	{"since", FLAG_SINCE, &options.since,
+	 "start of the report, such as 2h or 09:12; at most a week ago", "24h"},
 	{0}};
 
 static const char style[] =
@@ -362,6 +370,8 @@ wall_ms(void)
 #define STEP_FIELD(name) offsetof(Rusdpb__FiguresStep, name)
 
 static const Chart charts[] = {
+	{"Request latency, p99", UNIT_NS, STEP_FIELD(request_p99_ns)},
+	{"Slowest request", UNIT_NS, STEP_FIELD(slowest_request_ns)},
 	{"Writes", UNIT_PER_SECOND, STEP_FIELD(writes)},
 	{"Reads", UNIT_PER_SECOND, STEP_FIELD(reads)},
 	{"Written by clients", UNIT_BYTES_PER_SECOND, STEP_FIELD(written_bytes)},
@@ -436,6 +446,13 @@ print_findings(const Report *report)
 
 	puts("<ul>");
 	print_key_count();
+	if (report->slowest.count > 0)
+	{
+		const Rusdpb__FiguresSlowRequest *slowest = ((SlowRow *) report->slowest.items[0])->request;
+
+		printf("<li>The slowest request took %s, at %s.</li>\n", rounded_duration(slowest->took_ns),
+			   time_text(slowest->time_ms));
+	}
 	if (report->deletes.count > 0)
 		printf("<li>%s, listed below.</li>\n", count_text(report->deletes.count, "large delete"));
 	for (size_t i = 0; i < report->count; i++)
@@ -644,13 +661,96 @@ print_deletes(const List *deletes)
 	puts("</table></div>");
 }
 
+/* ---- slow requests ---- */
+
+static int
+compare_slow(const void *a, const void *b)
+{
+	uint64_t x = (*(SlowRow *const *) a)->request->took_ns,
+			 y = (*(SlowRow *const *) b)->request->took_ns;
+
+	return (x < y) - (x > y);
+}
+
+static List
+merge_slowest(const Report *report)
+{
+	List all = {0};
+
+	for (const ReportMember *member = report->members; member < report->members + report->count;
+		 member++)
+		for (size_t i = 0; member->stats != NULL && i < member->stats->n_slowest; i++)
+		{
+			SlowRow *row = ctl_alloc(sizeof(*row));
+
+			*row = (SlowRow){member->stats->slowest[i], member->name};
+			append(&all, row);
+		}
+	if (all.count > 0)
+		qsort(all.items, all.count, sizeof(*all.items), compare_slow);
+	return all;
+}
+
+static const char *
+wait_text(const char *name)
+{
+	static const char *const texts[][2] = {
+		{"room", "admission to the Raft log"},
+		{"log", "WAL sync"},
+		{"quorum", "other members"},
+		{"apply", "the applier"},
+		{"pages", "disk reads"},
+		{"client", "sending the response"},
+		{"commit", "commit (WAL sync, other members or the applier)"},
+		{"cpu", "CPU (its own work, or that of others)"}};
+
+	for (size_t i = 0; i < lengthof(texts); i++)
+		if (strcmp(name, texts[i][0]) == 0)
+			return texts[i][1];
+	return name;
+}
+
+static void
+print_slowest(const List *rows)
+{
+	if (rows->count == 0)
+		return;
+	puts("<h2>Slowest requests</h2><div "
+		 "class=table><table><tr><th>key</th><th>request</th><th>time</th>"
+		 "<th>member</th><th>client</th><th>result</th><th>took</th><th class=text>longest "
+		 "wait</th></tr>");
+	for (size_t i = 0; i < Min(rows->count, ROWS_SHOWN); i++)
+	{
+		const SlowRow *row = rows->items[i];
+		const Rusdpb__FiguresSlowRequest *request = row->request;
+		const char *key = ctl_printf("%s%s", table_bytes(request->key),
+									 request->key_bytes > request->key.len ? "..." : "");
+
+		printf("<tr>");
+		print_html_cell(options.redact ? "redacted"
+						: strcmp(request->scope, "key") == 0
+							? key
+							: ctl_printf("%s (%s)", key, request->scope));
+		print_html_cell(request->method);
+		print_html_cell(seconds_text(request->time_ms));
+		print_html_cell(row->member);
+		print_html_cell(options.redact ? "redacted" : request->client);
+		print_html_cell(request->code);
+		print_html_cell(rounded_duration(request->took_ns));
+		printf("<td class=text>%s for ", rounded_duration(request->waited_ns));
+		print_html(wait_text(request->waited_for));
+		puts("</td></tr>");
+	}
+	puts("</table></div>");
+}
+
 /* ---- tables ---- */
 
 static void
 print_traffic_table(const List *sizes, const char *title, const char *redacted, size_t limit)
 {
 	printf("<h2>%s</h2><div class=table><table><tr><th>%s</th><th>written</th><th>writes</th>"
-		   "<th>read</th><th>reads</th></tr>\n",
+		   "<th>read</th><th>reads</th><th>examined</th><th>watched</th><th>time</th></tr>\n",
 		   title, redacted);
 	for (size_t i = 0; i < Min(sizes->count, limit); i++)
 	{
@@ -663,6 +763,9 @@ print_traffic_table(const List *sizes, const char *title, const char *redacted, 
 		print_html_cell(decimal(size->writes));
 		print_html_cell(human_bytes(size->read_bytes));
 		print_html_cell(decimal(size->reads));
+		print_html_cell(human_bytes(size->examined_bytes));
+		print_html_cell(human_bytes(size->event_bytes));
+		print_html_cell(rounded_duration(size->time_ns));
 		puts("</tr>");
 	}
 	puts("</table></div>");
@@ -672,18 +775,20 @@ static void
 print_busiest(void)
 {
 	Rusdpb__UsageRequest usage = RUSDPB__USAGE_REQUEST__INIT;
-	Rusdpb__TrafficSize total = RUSDPB__TRAFFIC_SIZE__INIT;
-	List groups = {0}, clients = {0};
 	Answers responses;
+	TrafficSums sums;
 
 	usage.separator = (ProtobufCBinaryData){1, (uint8_t *) (uintptr_t) "/"};
 	usage.depth = 1;
 	usage.limit = ROWS_SHOWN;
 	usage.since_ms = (uint64_t) Max(wall_ms() - options.since / NS_PER_MS, 1);
 	responses = fetch_traffic(&usage);
-	(void) add_traffic(&responses, &total, &groups, &clients);
-	print_traffic_table(&groups, "Busiest prefixes", "prefix", ROWS_SHOWN);
-	print_traffic_table(&clients, "Busiest clients", "client", ROWS_SHOWN);
+	sums = add_traffic(&responses);
+	print_traffic_table(&sums.groups, "Busiest prefixes", "prefix", ROWS_SHOWN);
+	print_traffic_table(&sums.clients, "Busiest clients", "client", ROWS_SHOWN);
+	if (sums.since_ms != UINT64_MAX)
+		printf("<p class=dim>Prefixes and clients are counted since %s.</p>\n",
+			   time_text(sums.since_ms));
 }
 
 /* Prints nothing if the server does not support budgets. */
@@ -851,6 +956,7 @@ fetch_statistics(void)
 	qsort(report.members, report.count, sizeof(*report.members), compare_members);
 	for (size_t i = 0; i < report.count && options.redact; i++)
 		report.members[i].name = ctl_printf("member %zu", i + 1);
+	report.slowest = merge_slowest(&report);
 	return report;
 }
 
@@ -885,6 +991,7 @@ run_report(int argc, char **argv)
 	for (size_t i = 0; i < lengthof(charts); i++)
 		print_chart(&report, &charts[i]);
 	puts("</div>");
+	print_slowest(&report.slowest);
 	print_deletes(&report.deletes);
 	print_warnings(&report);
 	print_busiest();

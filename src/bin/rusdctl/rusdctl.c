@@ -86,8 +86,10 @@ const Command commands[] = {
 	{"usage", "[PREFIX]", "Show disk usage: prefixes, old versions and the largest keys", run_usage,
 	 usage_flags,
 	 "Kubernetes keys are labeled by resource.  OLD is the part of SIZE that a compaction would\n"
-	 "remove, and SINCE the part written during --since.  --writers queries all members.\n"
-	 "Requires a rusd server.",
+	 "remove, and SINCE the part written during --since.  --writers queries all members:\n"
+	 "EXAMINED is what reads have visited, READ what they have returned, WATCHED what watches "
+	 "have\n"
+	 "received, and TIME how long the servers have worked.  Requires a rusd server.",
 	 .heading = "Diagnosis"},
 	{"activity", "", "Show client connections and their requests", run_activity, activity_flags,
 	 "Pass an ID to cancel or terminate.  Requires a rusd server."},

@@ -1,6 +1,6 @@
 /*
  * usage.c
- *	  usage: shows disk usage by prefix, and the heaviest readers and writers.
+ *	  usage: shows disk usage by prefix, and the cost of clients and prefixes.
  *
  * src/bin/rusdctl/usage.c
  */
@@ -30,11 +30,12 @@
 #define LARGE_KEY_DIVISOR 1000
 /* The preview can be overwritten only if it fits on the screen, so a longer one is not printed. */
 #define PREVIEW_ROWS_MAX 18
+#define SORT_KEYS "written, writes, read, reads, examined, watched, events or time"
 
 static struct
 {
 	int64_t depth, limit, since;
-	const char *separator;
+	const char *separator, *sort;
 	bool is_live;
 	bool writers;
 } options = {.depth = 1, .limit = 10, .since = NS_PER_HOUR, .separator = "/"};
@@ -45,12 +46,13 @@ Flag usage_flags[] = {
 	{"live", FLAG_BOOL, &options.is_live, "count only current versions, which is immediate"},
 	{"separator", FLAG_TEXT, &options.separator,
 	 "key component separator; empty: each byte is a component", "/"},
-	{"since", FLAG_DURATION, &options.since,
-	 "also show data written in this period; 0: disabled.  With --writers: 24h by default, at most "
-	 "a week",
+	{"since", FLAG_SINCE, &options.since,
+	 "also show data written since this time, such as 20m or 09:12; 0: disabled.  With --writers: "
+	 "24h by default, at most a week",
 	 "1h"},
+	{"sort", FLAG_TEXT, &options.sort, "like --writers, but sort by " SORT_KEYS},
 	{"writers", FLAG_BOOL, &options.writers,
-	 "show the prefixes and clients with the most reads and writes"},
+	 "show the prefixes and clients with the most writes, reads and watch events"},
 	{0}};
 
 static int run_writers(const Rusdpb__UsageRequest *usage);
@@ -61,6 +63,7 @@ make_request(const char *prefix)
 	Rusdpb__UsageRequest request = RUSDPB__USAGE_REQUEST__INIT;
 	struct timespec now;
 
+	options.writers |= options.sort != NULL;
 	if (options.depth < 0 || options.depth > INT32_MAX)
 		ctl_fail(EXIT_BAD_ARGS, "invalid --depth");
 	if (options.limit < 0 || options.limit > INT32_MAX)
@@ -422,15 +425,42 @@ run_usage(int argc, char **argv)
 
 typedef const Rusdpb__TrafficSize Size;
 
+typedef struct Measure
+{
+	const char *key; /* for --sort */
+	const char *title;
+	const char *field;
+	size_t offset; /* of the uint64_t in Rusdpb__TrafficSize */
+	const char *(*format)(uint64_t value);
+} Measure;
+
+#define SIZE_FIELD(name) offsetof(Rusdpb__TrafficSize, name)
+
+static const Measure measures[] = {
+	{"written", "WRITTEN", "WrittenBytes", SIZE_FIELD(written_bytes), human_bytes},
+	{"writes", "WRITES", "Writes", SIZE_FIELD(writes), decimal},
+	{"read", "READ", "ReadBytes", SIZE_FIELD(read_bytes), human_bytes},
+	{"reads", "READS", "Reads", SIZE_FIELD(reads), decimal},
+	{"examined", "EXAMINED", "ExaminedBytes", SIZE_FIELD(examined_bytes), human_bytes},
+	{"watched", "WATCHED", "EventBytes", SIZE_FIELD(event_bytes), human_bytes},
+	{"events", "EVENTS", "Events", SIZE_FIELD(events), decimal},
+	{"time", "TIME", "TimeNs", SIZE_FIELD(time_ns), rounded_duration}};
+
+static size_t sort_offset = SIZE_FIELD(cost);
+
+static uint64_t *
+size_field(Size *size, size_t offset)
+{
+	return (uint64_t *) ((uintptr_t) size + offset);
+}
+
 /* ---- merging the responses ---- */
 
 static void
 usage_add_size(Rusdpb__TrafficSize *to, Size *size)
 {
-	to->writes += size->writes;
-	to->written_bytes += size->written_bytes;
-	to->reads += size->reads;
-	to->read_bytes += size->read_bytes;
+	for (size_t i = 0; i < lengthof(measures); i++)
+		*size_field(to, measures[i].offset) += *size_field(size, measures[i].offset);
 	to->cost += size->cost;
 }
 
@@ -454,25 +484,44 @@ add_to_list(List *list, Rusdpb__TrafficSize *size)
 static int
 compare_sizes(const void *a, const void *b)
 {
-	uint64_t cost_a = (*(Size *const *) a)->cost, cost_b = (*(Size *const *) b)->cost;
+	uint64_t cost_a = *size_field(*(Size *const *) a, sort_offset);
+	uint64_t cost_b = *size_field(*(Size *const *) b, sort_offset);
 
 	return (cost_a < cost_b) - (cost_a > cost_b);
 }
 
+static void
+sort_sizes(void *sizes, size_t count)
+{
+	if (count > 0)
+		qsort(sizes, count, sizeof(Size *), compare_sizes);
+}
+
 /* ---- the tables ---- */
+
+/* The measures, SHARE after the first, and the name. */
+#define WRITERS_COLUMNS (lengthof(measures) + 2)
+
+const char *
+rounded_duration(uint64_t ns)
+{
+	uint64_t unit = 1;
+
+	while (ns / unit >= 1000 && unit < NS_PER_S)
+		unit *= 10;
+	return go_duration((int64_t) ((ns + unit / 2) / unit * unit));
+}
 
 static void
 writers_add_row(Table *table, Size *size, Size *total, const char *name)
 {
 	uint64_t all = Max(total->written_bytes, 1);
-	const char *const cells[] = {
-		human_bytes(size->written_bytes),
-		ctl_printf("%" PRIu64 "%%", (size->written_bytes * 100 + all / 2) / all),
-		decimal(size->writes),
-		human_bytes(size->read_bytes),
-		decimal(size->reads),
-		name};
+	const char *cells[WRITERS_COLUMNS];
 
+	for (size_t i = 0; i < lengthof(measures); i++)
+		cells[i + (i > 0)] = measures[i].format(*size_field(size, measures[i].offset));
+	cells[1] = ctl_printf("%" PRIu64 "%%", (size->written_bytes * 100 + all / 2) / all);
+	cells[WRITERS_COLUMNS - 1] = name;
 	table_add(table, cells);
 }
 
@@ -489,21 +538,23 @@ traffic_name(const Rusdpb__TrafficSize *size)
 static void
 usage_print_sizes(const List *sizes, Size *total, size_t limit, const char *title)
 {
-	const char *const head[] = {"WRITTEN", "SHARE", "WRITES", "READ", "READS", title};
-	Table table = table_begin(head, lengthof(head));
+	const char *head[WRITERS_COLUMNS] = {[1] = "SHARE", [WRITERS_COLUMNS - 1] = title};
 	Rusdpb__TrafficSize rest = *total;
+	Table table;
 
+	for (size_t i = 0; i < lengthof(measures); i++)
+		head[i + (i > 0)] = measures[i].title;
+	table = table_begin(head, lengthof(head));
 	for (size_t i = 0; i < Min(sizes->count, limit); i++)
 	{
 		Size *size = sizes->items[i];
 
 		writers_add_row(&table, size, total, traffic_name(size));
-		subtract_saturating(&rest.writes, size->writes);
-		subtract_saturating(&rest.written_bytes, size->written_bytes);
-		subtract_saturating(&rest.reads, size->reads);
-		subtract_saturating(&rest.read_bytes, size->read_bytes);
+		for (size_t k = 0; k < lengthof(measures); k++)
+			subtract_saturating(size_field(&rest, measures[k].offset),
+								*size_field(size, measures[k].offset));
 	}
-	if (rest.writes + rest.reads > 0)
+	if (rest.writes + rest.reads + rest.events + rest.time_ns > 0)
 		writers_add_row(&table, &rest, total, "(others)");
 	writers_add_row(&table, total, total, "(all)");
 	print_for_people(&table);
@@ -516,14 +567,13 @@ writers_print_fields(const char *what, const List *sizes)
 	{
 		Size *size = sizes->items[i];
 
-		print_fields(
-			(const Field[]){{NULL, what, NULL, FIELD_BYTES, .bytes = size->prefix},
-							{NULL, "Name", NULL, FIELD_TEXT, .text = size->name},
-							{NULL, "Writes", NULL, FIELD_NUMBER, size->writes},
-							{NULL, "WrittenBytes", NULL, FIELD_NUMBER, size->written_bytes},
-							{NULL, "Reads", NULL, FIELD_NUMBER, size->reads},
-							{NULL, "ReadBytes", NULL, FIELD_NUMBER, size->read_bytes}},
-			6);
+		print_fields((const Field[]){{NULL, what, NULL, FIELD_BYTES, .bytes = size->prefix},
+									 {NULL, "Name", NULL, FIELD_TEXT, .text = size->name}},
+					 2);
+		for (size_t k = 0; k < lengthof(measures); k++)
+			print_fields(&(Field){NULL, measures[k].field, NULL, FIELD_NUMBER,
+								  *size_field(size, measures[k].offset)},
+						 1);
 		putchar('\n');
 	}
 }
@@ -541,10 +591,10 @@ time_text(uint64_t ms)
 	return ctl_printf("%s", text);
 }
 
-const Rusdpb__TrafficResponse *
-add_traffic(const Answers *responses, Rusdpb__TrafficSize *total, List *groups, List *clients)
+TrafficSums
+add_traffic(const Answers *responses)
 {
-	const Rusdpb__TrafficResponse *first = NULL;
+	TrafficSums sums = {.total = RUSDPB__TRAFFIC_SIZE__INIT, .since_ms = UINT64_MAX};
 
 	for (size_t i = 0; i < responses->count; i++)
 	{
@@ -552,18 +602,20 @@ add_traffic(const Answers *responses, Rusdpb__TrafficSize *total, List *groups, 
 
 		if (reply == NULL)
 			continue;
-		first = first == NULL ? reply : first;
-		usage_add_size(total, reply->total);
+		if (reply->until_ms == 0)
+			ctl_complain("Warning: %s runs a version that does not count examined bytes, watch "
+						 "events or time",
+						 responses->endpoints[i].address);
+		sums.since_ms = Min(sums.since_ms, reply->since_ms);
+		usage_add_size(&sums.total, reply->total);
 		for (size_t k = 0; k < reply->n_groups; k++)
-			add_to_list(groups, reply->groups[k]);
+			add_to_list(&sums.groups, reply->groups[k]);
 		for (size_t k = 0; k < reply->n_clients; k++)
-			add_to_list(clients, reply->clients[k]);
+			add_to_list(&sums.clients, reply->clients[k]);
 	}
-	if (groups->count > 0)
-		qsort(groups->items, groups->count, sizeof(void *), compare_sizes);
-	if (clients->count > 0)
-		qsort(clients->items, clients->count, sizeof(void *), compare_sizes);
-	return first;
+	sort_sizes(sums.groups.items, sums.groups.count);
+	sort_sizes(sums.clients.items, sums.clients.count);
+	return sums;
 }
 
 Answers
@@ -577,7 +629,7 @@ fetch_traffic(const Rusdpb__UsageRequest *usage)
 	request.prefix = usage->prefix;
 	request.separator = usage->separator;
 	request.depth = usage->depth;
-	request.limit = count > 1 ? ROWS_PER_MEMBER : usage->limit;
+	request.limit = count > 1 || options.sort != NULL ? ROWS_PER_MEMBER : usage->limit;
 	request.since_ms = usage->since_ms;
 	responses = ask_members(members, count, &traffic_method, &request.base);
 	close_members(members, count);
@@ -585,37 +637,67 @@ fetch_traffic(const Rusdpb__UsageRequest *usage)
 	return responses;
 }
 
+static size_t
+sort_key_offset(const char *key)
+{
+	for (size_t i = 0; i < lengthof(measures); i++)
+		if (strcmp(key, measures[i].key) == 0)
+			return measures[i].offset;
+	ctl_fail(EXIT_BAD_ARGS, "invalid --sort: expected " SORT_KEYS);
+}
+
+/* Members sort only by cost.  JSON and protobuf show their responses, and not the sum. */
+static void
+sort_responses(const Answers *responses, size_t limit)
+{
+	for (size_t i = 0; i < responses->count; i++)
+	{
+		Rusdpb__TrafficResponse *reply = (void *) (uintptr_t) responses->replies[i];
+
+		if (reply == NULL)
+			continue;
+		sort_sizes(reply->groups, reply->n_groups);
+		sort_sizes(reply->clients, reply->n_clients);
+		reply->n_groups = Min(reply->n_groups, limit);
+		reply->n_clients = Min(reply->n_clients, limit);
+	}
+}
+
 /* Uses only the prefix, separator, depth, limit and time of `usage`.  Returns the exit status. */
 static int
 run_writers(const Rusdpb__UsageRequest *usage)
 {
-	Rusdpb__TrafficSize total = RUSDPB__TRAFFIC_SIZE__INIT;
-	Answers responses = fetch_traffic(usage);
-	int status = responses.failed ? EXIT_ERROR : 0;
-	List groups = {0}, clients = {0};
-	const Rusdpb__TrafficResponse *first;
+	Answers responses;
+	TrafficSums sums;
+	int status;
 
+	if (options.sort != NULL)
+		sort_offset = sort_key_offset(options.sort);
+	responses = fetch_traffic(usage);
+	status = responses.failed ? EXIT_ERROR : 0;
+	sort_responses(&responses, responses.count > 1 ? ROWS_PER_MEMBER : usage->limit);
 	if (print_answers_encoded(&responses, "Traffic"))
 		return status;
-	first = add_traffic(&responses, &total, &groups, &clients);
-	if (first == NULL)
+	sums = add_traffic(&responses);
+	if (sums.since_ms == UINT64_MAX)
 		return status;
 	if (ctl.format == OUTPUT_FIELDS)
 	{
-		writers_print_fields("Prefix", &groups);
-		writers_print_fields("Client", &clients);
+		print_fields(&(Field){NULL, "Since", NULL, FIELD_NUMBER, sums.since_ms}, 1);
+		writers_print_fields("Prefix", &sums.groups);
+		writers_print_fields("Client", &sums.clients);
 		return status;
 	}
-	if (usage->prefix.len > 0 && total.reads + total.writes == 0)
+	printf("From %s to %s:\n\n", time_text(sums.since_ms),
+		   time_text((uint64_t) time(NULL) * MS_PER_S));
+	if (usage->prefix.len > 0 && sums.groups.count == 0 && sums.total.cost == 0)
 	{
 		puts("No statistics for this prefix.  Keys are grouped by their first two components,\n"
 			 "such as a/b/, or by Kubernetes namespace: try a shorter prefix.");
 		return status;
 	}
-	if (ctl.format == OUTPUT_SIMPLE)
-		printf("Since %s:\n\n", time_text(first->since_ms));
-	usage_print_sizes(&groups, &total, usage->limit, "PREFIX");
+	usage_print_sizes(&sums.groups, &sums.total, usage->limit, "PREFIX");
 	putchar('\n');
-	usage_print_sizes(&clients, &total, usage->limit, "CLIENT");
+	usage_print_sizes(&sums.clients, &sums.total, usage->limit, "CLIENT");
 	return status;
 }

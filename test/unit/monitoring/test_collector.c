@@ -256,6 +256,45 @@ a_hostile_table_does_no_harm(void **state)
 	shm_destroy(shm);
 }
 
+/* What a backend does, if it is not killed before the end. */
+static void
+offer_slow(Shm *shm, uint32_t slot, uint64_t took_ns, bool is_torn)
+{
+	SlowRequest *request = &shm->areas[slot]->traffic.slowest;
+
+	*request = (SlowRequest){.wall_ms = HOUR * MS_PER_HOUR + 1, .took_ns = took_ns};
+	request->checksum = slow_request_checksum(request) + is_torn;
+}
+
+static void
+the_slowest_requests_are_kept_once(void **state)
+{
+	Shm *shm = make_shm();
+	FiguresHour *hour = figures_hour(shm->figures, HOUR);
+	uint64_t kept = 0;
+	uint32_t slot;
+
+	(void) state;
+	assert_true(slot_allocate(shm, &slot));
+	for (uint32_t i = 0; i < 10; i++)
+	{
+		offer_slow(shm, slot, 1U << (i * 3 % 10), i == 3);
+		(void) collector_add_traffic(shm, hour);
+		write_some(shm, slot, 1);
+		(void) collector_add_traffic(shm, hour);
+	}
+	end_backend(shm, slot);
+	/* This connection has nothing but a request that has timed out. */
+	assert_true(slot_allocate(shm, &slot));
+	offer_slow(shm, slot, 1024, false);
+	end_backend(shm, slot);
+	(void) collector_add_traffic(shm, hour);
+	for (uint32_t i = 0; i < FIGURES_SLOW; i++)
+		kept += hour->samples[0].slowest[i].took_ns;
+	assert_int_equal(kept, 1024 + 256 + 128 + 64);
+	shm_destroy(shm);
+}
+
 /* ---- samples ---- */
 
 static void
@@ -268,12 +307,15 @@ samples_tell_what_is_new(void **state)
 	const TrafficSum traffic = {.writes = 3};
 	BackendArea *walwriter = shm->areas[PROC_WALWRITER];
 	Sampler sampler = {0};
+	uint32_t slot;
 
 	(void) state;
 	/* What was counted before this process began is not new. */
 	observe(walwriter, WAL_FSYNC, 900000000);
 	count(shm->areas[PROC_RAFT], COUNTER_LEADER_CHANGES, 1);
 	log_warn("a message");
+	assert_true(slot_allocate(shm, &slot));
+	observe_request(shm->areas[slot], OPERATION_PUT, false, 3000000);
 	collector_take_sample(&sampler, shm, at_ns, &traffic, hour);
 	assert_int_equal(sample->syncs, 0);
 	assert_int_equal(sample->leader_changes, 0);
@@ -283,9 +325,13 @@ samples_tell_what_is_new(void **state)
 	log_warn("a message");
 	log_error("another message");
 	log_info("no warning");
+	observe_request(shm->areas[slot], OPERATION_RANGE, true, 4000000);
+	observe_request(shm->areas[slot], OPERATION_COMPACT, false, 4000000);
+	end_backend(shm, slot);
 	collector_take_sample(&sampler, shm, at_ns + 5000000000, &traffic, hour);
 	assert_int_equal(sample->wall_ms, at_ns / 1000000 + 5000);
 	assert_int_equal(sample->syncs, 2);
+	assert_int_equal(sample->latencies[2], 1);
 	assert_int_equal(sample->slowest_sync_ns, 4000000);
 	assert_int_equal(sample->leader_changes, 1);
 	assert_int_equal(sample->traffic.writes, 6);
@@ -336,8 +382,6 @@ idle_samples_need_no_save(void **state)
 	assert_int_equal(figures_activity(hour), activity + 1);
 	hour->total.reads++;
 	assert_true(figures_activity(hour) > activity + 1);
-	/* What remains are two copies of each hour. */
-	assert_true(24 * 2 * AlignUp(sizeof(*hour), 4096) < 3000000);
 	shm_destroy(shm);
 }
 
@@ -519,6 +563,23 @@ a_torn_hour_has_another_copy(void **state)
 }
 
 static void
+an_idle_day_writes_little(void **state)
+{
+	Disk disk = make_disk(SEED);
+	uint64_t writes = 0;
+
+	(void) state;
+	for (uint64_t number = HOUR; number < HOUR + 24; number++)
+		save_hour(&disk, number, true);
+	load_again(&disk);
+	for (uint64_t number = HOUR; number < HOUR + 24; number++)
+		writes += figures_hour(disk.figures, number)->saved;
+	assert_int_equal(writes, 24);
+	assert_true(writes * AlignUp(sizeof(FiguresHour), 4096) < 2000000);
+	free_disk(&disk);
+}
+
+static void
 a_damaged_file_is_begun_anew(void **state)
 {
 	Disk disk = make_disk(SEED);
@@ -619,6 +680,7 @@ main(void)
 		cmocka_unit_test(a_client_without_news_gets_no_row),
 		cmocka_unit_test(only_the_last_tables_wait_for_the_collector),
 		cmocka_unit_test(a_hostile_table_does_no_harm),
+		cmocka_unit_test(the_slowest_requests_are_kept_once),
 		cmocka_unit_test(samples_tell_what_is_new),
 		cmocka_unit_test(the_first_leader_after_a_start_is_no_change),
 		cmocka_unit_test(idle_samples_need_no_save),
@@ -626,6 +688,7 @@ main(void)
 		cmocka_unit_test(a_clock_that_goes_back_loses_nothing),
 		cmocka_unit_test(hours_are_there_after_a_restart),
 		cmocka_unit_test(a_torn_hour_has_another_copy),
+		cmocka_unit_test(an_idle_day_writes_little),
 		cmocka_unit_test(a_damaged_file_is_begun_anew),
 		cmocka_unit_test(a_full_disk_keeps_figures_in_memory),
 		cmocka_unit_test(a_file_that_does_not_open_keeps_its_hours),

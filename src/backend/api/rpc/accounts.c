@@ -67,16 +67,11 @@ accounts_pop(Rpc *rpc, AccountList list)
 
 /* ---- attribution ---- */
 
-static uint64_t
-working_ns(const Rpc *rpc, uint64_t now_ns)
-{
-	return now_ns - rpc->access->waited_ns;
-}
-
 void
 accounts_start_clock(Rpc *rpc, uint64_t now_ns)
 {
 	rpc->running_since_ns = working_ns(rpc, now_ns);
+	traffic_start_clock(rpc, now_ns);
 }
 
 void
@@ -85,6 +80,7 @@ accounts_stop_clock(Rpc *rpc, uint64_t now_ns)
 	if (rpc->running_since_ns != 0)
 		rpc->running->cpu.worked_ns += working_ns(rpc, now_ns) - rpc->running_since_ns;
 	rpc->running_since_ns = 0;
+	traffic_stop_clock(rpc, now_ns);
 }
 
 void

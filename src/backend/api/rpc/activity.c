@@ -1,6 +1,6 @@
 /*
  * activity.c
- *	  Publishes a connection's client and calls in shared memory, and counts its traffic.
+ *	  Publishes a connection's client and calls in shared memory, and counts its traffic and time.
  *
  * src/backend/api/rpc/activity.c
  */
@@ -228,37 +228,81 @@ range_scope(const RequestRange *range)
 #define PREFIX_COMPONENTS 2
 #define KEY_SEPARATOR '/'
 
+/* `name` must be zeroed. */
+static void
+name_client(const char *address, Bytes user, char name[static TRAFFIC_CLIENT_BYTES])
+{
+	size_t capacity = TRAFFIC_CLIENT_BYTES - 1;
+	size_t length = strlen(address);
+	const char *port = strrchr(address, ':');
+
+	/* Omit the port, which differs for each connection of a client. */
+	if (port != NULL && port > address)
+		length = (size_t) (port - address);
+	length = Min(length, capacity);
+	memcpy(name, address, length);
+	if (user.length == 0 || length + 1 >= capacity)
+		return;
+	name[length++] = ' ';
+	memcpy(name + length, user.data, Min(user.length, capacity - length));
+}
+
 void
 traffic_set_client(Rpc *rpc)
 {
-	const ClientDetails *client = &rpc->client;
 	TrafficTable *table = &rpc->area->traffic;
-	size_t capacity = sizeof(table->client) - 1;
-	size_t length = strlen(client->address);
-	const char *port = strrchr(client->address, ':');
 
-	/* Omit the port, which differs for each connection of a client. */
-	if (port != NULL && port > client->address)
-		length = (size_t) (port - client->address);
-	length = Min(length, capacity);
 	memset(table->client, 0, sizeof(table->client));
-	memcpy(table->client, client->address, length);
-	if (client->user[0] == '\0' || length + 1 >= capacity)
-		return;
-	table->client[length++] = ' ';
-	memcpy(table->client + length, client->user, strnlen(client->user, capacity - length));
+	name_client(rpc->client.address,
+				(Bytes){(const uint8_t *) rpc->client.user, strlen(rpc->client.user)},
+				table->client);
+}
+
+/*
+ * The session reads the clock around each iteration anyway.  All its time counts for the row that
+ * was chosen last, so only an iteration that works for several rows reads the clock again.
+ */
+
+void
+traffic_start_clock(Rpc *rpc, uint64_t now_ns)
+{
+	rpc->traffic_since_ns = working_ns(rpc, now_ns);
+	rpc->traffic_is_claimed = false;
+	rpc->traffic_call = 0;
+}
+
+void
+traffic_stop_clock(Rpc *rpc, uint64_t now_ns)
+{
+	uint64_t since_ns = rpc->traffic_since_ns, until_ns = Max(working_ns(rpc, now_ns), since_ns);
+
+	traffic_count_running(rpc, &(TrafficSum){.examined_bytes = rpc->access->examined,
+											 .time_ns = since_ns != 0 ? until_ns - since_ns : 0});
+	rpc->access->examined = rpc->traffic_since_ns = 0;
 }
 
 static void
-count_traffic(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
+leave_row(Rpc *rpc)
+{
+	if (rpc->traffic_is_claimed && rpc->traffic_since_ns != 0)
+	{
+		uint64_t now_ns = clock_os.monotonic_ns(&clock_os);
+
+		traffic_stop_clock(rpc, now_ns);
+		traffic_start_clock(rpc, now_ns);
+	}
+	rpc->traffic_has_row = false;
+}
+
+void
+traffic_run_key(Rpc *rpc, Bytes key)
 {
 	static const uint8_t separator = KEY_SEPARATOR;
 	const Bytes delimiter = {&separator, 1};
-	TrafficTable *table = &rpc->area->traffic;
-	const Traffic prefixes = TRAFFIC_OF(&table->prefixes);
-	Bytes key = {data.data, Min(data.len, TRAFFIC_PREFIX_BYTES)};
+	const Traffic prefixes = TRAFFIC_OF(&rpc->area->traffic.prefixes);
 	uint32_t length = rpc->traffic_name;
 
+	key.length = Min(key.length, TRAFFIC_PREFIX_BYTES);
 	/*
 	 * The key nearly always belongs to the most recently used row.  It does if it starts with the
 	 * row's prefix, unless that has fewer than PREFIX_COMPONENTS components and the key has another
@@ -271,26 +315,75 @@ count_traffic(Rpc *rpc, ProtobufCBinaryData data, const TrafficSum *sum)
 	{
 		Bytes name = {key.data, group_name_length(key, 0, delimiter, PREFIX_COMPONENTS)};
 
+		leave_row(rpc);
 		rpc->traffic_row = traffic_row_of(&prefixes, name);
 		rpc->traffic_name = (uint32_t) name.length;
 		rpc->traffic_has_row = true;
 		rpc->traffic_is_whole =
 			name.length > group_name_length(key, 0, delimiter, PREFIX_COMPONENTS - 1);
 	}
-	traffic_sum_add(&table->total, sum);
-	traffic_add_to(&prefixes, rpc->traffic_row, sum);
+	rpc->traffic_is_claimed = true;
+}
+
+void
+traffic_run_call(const RpcCall *call)
+{
+	Rpc *rpc = call->rpc;
+	Bytes key;
+
+	/* An inner call counts for its owner, and each watch of a stream chooses its own row. */
+	if (call->shown.number == 0 || call->method->number == METHOD_WATCH || call->stage == CALL_LEFT)
+		return;
+	key = request_range(call->method->number, call->request).key;
+	if (key.length > 0)
+		traffic_run_key(rpc, key);
+	else if (rpc->traffic_has_row)
+		leave_row(rpc);
+	rpc->traffic_is_claimed = true;
+	rpc->traffic_call = call->shown.number;
+}
+
+void
+traffic_count(Rpc *rpc, Bytes key, const TrafficSum *sum)
+{
+	traffic_run_key(rpc, key);
+	traffic_count_running(rpc, sum);
 }
 
 void
 traffic_count_read(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
-	count_traffic(rpc, key, &(TrafficSum){.reads = 1, .read_bytes = bytes});
+	traffic_run_key(rpc, bytes_of_data(key));
+	traffic_count_running(rpc, &(TrafficSum){.reads = 1, .read_bytes = bytes});
 }
 
 void
 traffic_count_write(Rpc *rpc, ProtobufCBinaryData key, uint64_t bytes)
 {
-	count_traffic(rpc, key, &(TrafficSum){.writes = 1, .written_bytes = bytes});
+	traffic_run_key(rpc, bytes_of_data(key));
+	traffic_count_running(rpc, &(TrafficSum){.writes = 1, .written_bytes = bytes});
+}
+
+void
+traffic_offer_slow(const RpcCall *call, Bytes user, SlowRequest *request)
+{
+	const Rpc *rpc = call->rpc;
+	SlowRequest *slowest = &rpc->area->traffic.slowest;
+	RequestRange range = request_range(call->method->number, call->request);
+
+	if (request->took_ns <= slowest->took_ns &&
+		slowest->checksum != rpc->shm->taken_traffic->slots[rpc->slot].table.slowest.checksum)
+		return;
+	(void) snprintf(request->method, sizeof(request->method), "%s", call->method->method);
+	name_client(rpc->client.address, user, request->client);
+	request->key_length = (uint16_t) Min(range.key.length, UINT16_MAX);
+	if (range.key.length > 0)
+	{
+		memcpy(request->key, range.key.data, Min(range.key.length, sizeof(request->key)));
+		request->scope = (uint8_t) range_scope(&range);
+	}
+	request->checksum = slow_request_checksum(request);
+	*slowest = *request;
 }
 
 /* ==== the client and its calls ==== */

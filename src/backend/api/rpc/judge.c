@@ -422,6 +422,7 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 	 * shows the client what is wrong.
 	 */
 	call->verdict.allows = status == RUSD_OK || rights == RIGHTS_NOBODY;
+	traffic_run(call);
 	return status;
 }
 

@@ -138,6 +138,7 @@ answer_get(RpcCall *call, const Etcdserverpb__RangeRequest *range, const Snapsho
 			return status;
 		at = range_put_tail(at + length, false, 1);
 		call->found = 1;
+		call->rpc->access->examined += range->key.len + item.value_length;
 	}
 	length = (size_t) (at - scratch);
 	traffic_count_read(call->rpc, range->key, length);
@@ -584,6 +585,7 @@ measure_previous(RpcCall *call)
 		return status;
 	finish_range(call->rpc, &write->measuring.open);
 	state->part.bytes = found.bytes;
+	traffic_count(call->rpc, state->spec.key, &(TrafficSum){.read_bytes = found.bytes});
 	write->parts = &state->part;
 	write->count = 1;
 	write->length = state->part.literal.length + found.bytes;

@@ -292,6 +292,9 @@ count_nodes(const Walk *walk)
 			count(rpc->area, COUNTER_PUTS, 1);
 			traffic_count_write(rpc, op->request_put->key,
 								op->request_put->key.len + op->request_put->value.len);
+			if (op->request_put->prev_kv)
+				traffic_count(rpc, bytes_of_data(op->request_put->key),
+							  &(TrafficSum){.read_bytes = node->length});
 		}
 		else if (op->request_case == CASE(DELETE_RANGE))
 		{
@@ -299,6 +302,9 @@ count_nodes(const Walk *walk)
 			traffic_count_write(rpc, op->request_delete_range->key,
 								op->request_delete_range->key.len +
 									op->request_delete_range->range_end.len);
+			if (op->request_delete_range->prev_kv)
+				traffic_count(rpc, bytes_of_data(op->request_delete_range->key),
+							  &(TrafficSum){.read_bytes = node->length});
 		}
 	}
 	if (operations > 1)
@@ -580,6 +586,7 @@ kv_txn(RpcCall *call)
 		only_ranges(txn->success, txn->n_success) && only_ranges(txn->failure, txn->n_failure);
 	Status status;
 
+	call->times.only_reads = only_reads;
 	/* A learner that serves gets all transactions here, because intercept() does not look into them. */
 	if (unlikely(rpc_control(call->rpc)->is_learner) && !only_reads)
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;

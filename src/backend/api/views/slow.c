@@ -1,6 +1,6 @@
 /*
  * slow.c
- *	  Logs calls that take long.
+ *	  Counts the latency of calls.  Logs those that take long, and offers them for the report.
  *
  * src/backend/api/views/slow.c
  */
@@ -150,6 +150,8 @@ put_message(Text *text, const ProtobufCMessage *message)
 
 #define CONTENT_SIZE 2048 /* bytes for the text of the request; a whole line has LOG_LINE_SIZE */
 #define USER_SIZE 256
+/* The report lists slower calls, whatever the server log is configured to show. */
+#define REPORTED_NS (100 * NS_PER_MS)
 
 /*
  * How long a call has waited for each of these things, in ns.  The rest of the call's time was the
@@ -210,7 +212,8 @@ find_waits(const RpcCall *call, uint64_t answered, uint64_t now)
 	else if (call->times.index_ns != 0)
 	{
 		waits.quorum = pass_until(&at, call->times.index_ns, answered);
-		waits.apply = answered - at - Min(answered - at, waits.pages);
+		waits.apply =
+			pass_until(&at, call->times.read_ns != 0 ? call->times.read_ns : answered, answered);
 	}
 	return waits;
 }
@@ -276,6 +279,85 @@ tell_call(const RpcCall *call, uint64_t answered)
 		LOG_TIME("waited for client", waits.client));
 }
 
+static Operation
+call_operation(const RpcCall *call)
+{
+	static const uint8_t operations[METHOD_COUNT] = {
+#define RUSD_OPERATION(symbol, label) [METHOD_##symbol] = OPERATION_##symbol,
+#define RUSD_OTHER_OPERATION(symbol, label)
+#include "base/activity/operationlist.h"
+	};
+
+	if (call->method == NULL)
+		return OPERATION_UNKNOWN;
+	return call->times.only_reads ? OPERATION_READ_TXN : operations[call->method->number];
+}
+
+/* A call that has ended before its reply or its state came has no finer record of its waits. */
+static const char *
+remainder_name(const RpcCall *call)
+{
+	if (call->proposal.piece.kind != 0 && call->times.position == 0)
+		return call->proposal.begun ? "commit" : "room";
+	return call->read_round != 0 && call->times.index_ns == 0 ? "quorum" : "cpu";
+}
+
+static void
+offer_to_report(const RpcCall *call, uint64_t answered, int code)
+{
+	static const char *const names[] = {"room", "log", "quorum", "apply", "pages", "client"};
+	uint64_t took = call->rpc->now_ns - call->begun_ns;
+	Waits waits = find_waits(call, answered, call->rpc->now_ns);
+	const uint64_t parts[] = {waits.room,  waits.log,   waits.quorum,
+							  waits.apply, waits.pages, waits.client};
+	SlowRequest request = {.code = (uint8_t) code,
+						   .wall_ms = (clock_os.wall_ns(&clock_os) - took) / NS_PER_MS,
+						   .took_ns = took,
+						   .waited_ns = took};
+	const char *name = remainder_name(call);
+
+	for (size_t i = 0; i < lengthof(parts); i++)
+		request.waited_ns -= Min(request.waited_ns, parts[i]);
+	for (size_t i = 0; i < lengthof(parts); i++)
+		if (parts[i] > request.waited_ns)
+		{
+			request.waited_ns = parts[i];
+			name = names[i];
+		}
+	(void) snprintf(request.wait, sizeof(request.wait), "%s", name);
+	traffic_offer_slow(call, identity_name(call), &request);
+}
+
+/* Locks and maintenance are slow by design, and would displace the requests that matter. */
+static bool
+is_reported(const RpcCall *call)
+{
+	return unlikely(call->rpc->now_ns - call->begun_ns > REPORTED_NS) && call->method != NULL &&
+		   (call->method->number == METHOD_RANGE_STREAM ||
+			(call_operation(call) != OPERATION_UNKNOWN &&
+			 call_operation(call) < OPERATION_COMPACT));
+}
+
+static void
+count_latency(const RpcCall *call, bool has_failed)
+{
+	Rpc *rpc = call->rpc;
+	Operation operation = call_operation(call);
+	uint64_t now_ns = rpc->now_ns;
+
+	if (call->method == NULL)
+		return;
+	/* A read may begin and end within one iteration, during which now_ns does not advance. */
+	if (call->times.read_ns != 0)
+	{
+		now_ns = rpc->timed_ns = Max(now_ns, clock_os.monotonic_ns(&clock_os));
+		if (operation == OPERATION_RANGE || call->method->number == METHOD_RANGE_STREAM)
+			observe_work(rpc->area, range_histogram(has_failed), now_ns - call->times.read_ns);
+	}
+	if (operation != OPERATION_UNKNOWN)
+		observe_request(rpc->area, operation, has_failed, now_ns - call->begun_ns);
+}
+
 static bool
 exceeds(uint64_t took, uint64_t limit)
 {
@@ -305,23 +387,32 @@ slow_look(RpcCall *call)
 	if (unlikely(rpc->access->waited_ns != call->times.pages_then))
 		rpc->now_ns = Max(rpc->now_ns, clock_os.monotonic_ns(&clock_os));
 	took = rpc->now_ns - call->begun_ns;
-	if (unlikely(call->answer.kind == ANSWER_SOURCE))
+	count_latency(call, call->answer.kind == ANSWER_FAILURE);
+	if (unlikely(call->answer.kind == ANSWER_SOURCE || call->answer.kind == ANSWER_STREAM))
 		call->times.answer_ns = rpc->now_ns;
+	else if (is_reported(call))
+		offer_to_report(call, rpc->now_ns, call->answer.code);
 	if (likely(!exceeds(took, read_ns) && !exceeds(took, call_ns)) || !can_be_told(call))
 		return;
-	if (exceeds(took, read_ns) && (call->method->number == METHOD_RANGE ||
-								   (call->method->number == METHOD_TXN && call->on_reply == NULL)))
+	if (exceeds(took, read_ns) && (call->method->number == METHOD_RANGE || call->times.only_reads))
 		tell_read(call, took, read_ns);
 	if (exceeds(took, call_ns) && call->times.answer_ns == 0)
 		tell_call(call, rpc->now_ns);
 }
 
 void
-slow_look_sent(const RpcCall *call)
+slow_look_gone(const RpcCall *call, int code)
 {
 	const Rpc *rpc = call->rpc;
+	bool is_answered = call->times.answer_ns != 0;
 
-	if (exceeds(rpc->now_ns - call->begun_ns,
+	if (!is_answered)
+		count_latency(call, true);
+	if (is_reported(call))
+		offer_to_report(call, is_answered ? call->times.answer_ns : rpc->now_ns,
+						call_is_over(call) ? call->answer.code : code);
+	if (is_answered &&
+		exceeds(rpc->now_ns - call->begun_ns,
 				atomic_load_explicit(&rpc->shm->requests->slow_request_ns, memory_order_relaxed)) &&
 		can_be_told(call))
 		tell_call(call, call->times.answer_ns);

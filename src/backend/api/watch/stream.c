@@ -374,6 +374,8 @@ watch_large_pull(WatchStream *stream, uint8_t *buffer, size_t max, size_t *got)
 		status = event_pull(&large->encoder, buffer, Min(max, large->of_event), got);
 	if (status != RUSD_OK)
 		return status;
+	traffic_count(stream->call->rpc, large->watch->wish.key,
+				  &(TrafficSum){.events = *got == large->of_event, .event_bytes = *got});
 	large->of_event -= *got;
 	large->left -= *got;
 	if (large->of_event > 0)
@@ -565,6 +567,8 @@ give_batch(Watch *watch, const Output *out)
 		if (status != RUSD_OK)
 			return status;
 		count(stream->call->rpc->area, COUNTER_WATCH_EVENTS, batch->events);
+		traffic_count_running(stream->call->rpc,
+							  &(TrafficSum){.events = batch->events, .event_bytes = batch->length});
 	}
 	watch->position = batch->end;
 	watch_has_read(watch, batch->length > 0);
@@ -629,6 +633,7 @@ next_events(WatchStream *stream, const Output *out)
 			break;
 		if (unlikely(watch->denied != RUSD_OK))
 			return give_denial(watch, out);
+		traffic_run_key(rpc, watch->wish.key);
 		status = snapshot_current(rpc, &shared);
 		if (status == RUSD_AGAIN)
 		{

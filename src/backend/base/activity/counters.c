@@ -231,6 +231,65 @@ metrics_of_calls(MetricsPage *page, const uint64_t *sums)
 		add_times(page, sums);
 }
 
+/* ==== latencies: as in etcd, a series appears with its first event ==== */
+
+static const char *const operation_labels[] = {
+#define RUSD_OPERATION(symbol, label) label,
+#include "base/activity/operationlist.h"
+};
+
+static void
+add_latencies(MetricsPage *page, ListedHistogram histogram, uint32_t first, const char *labels,
+			  const uint64_t *sums)
+{
+	uint64_t events = 0;
+
+	for (uint32_t i = 0; i <= histogram.bounds; i++)
+		events |= sums[first + i];
+	histogram.first = first;
+	histogram.per_second = NS_PER_S;
+	if (events != 0)
+		metrics_histogram(page, &histogram, labels, sums);
+}
+
+/* Overwrites the call counters in `sums`. */
+static void
+metrics_of_latencies(MetricsPage *page, const Shm *shm, uint64_t *sums)
+{
+	static const char *const success[] = {"success=\"true\",", "success=\"false\","};
+	ListedHistogram histogram = {.head.name = "etcd_server_request_duration_seconds",
+								 .bounds = REQUEST_BOUNDS,
+								 .first_bound = REQUEST_FIRST_NS};
+	char labels[LABELS_SIZE];
+
+	metrics_head(page, "etcd_server_request_duration_seconds", "histogram",
+				 "Time from the arrival of a request until its response is ready, by type and "
+				 "success.");
+	for (uint32_t i = 0; i < 2 * OPERATION_COUNT; i++)
+	{
+		snprintf(labels, sizeof(labels), "%stype=\"%s\",", success[i % 2], operation_labels[i / 2]);
+		add_latencies(page, histogram, request_histogram(i / 2, i % 2), labels, sums);
+	}
+	histogram = (ListedHistogram){.head.name = "etcd_server_range_duration_seconds",
+								  .bounds = WORK_BOUNDS,
+								  .first_bound = WORK_FIRST_NS};
+	metrics_head(page, "etcd_server_range_duration_seconds", "histogram",
+				 "Time to read a range, without the read index and sending, by success.");
+	for (uint32_t i = 0; i < 2; i++)
+		add_latencies(page, histogram, range_histogram(i), success[i], sums);
+	histogram.head.name = "etcd_server_apply_duration_seconds";
+	metrics_head(page, "etcd_server_apply_duration_seconds", "histogram",
+				 "Time to apply a Raft entry, by op, success and version.");
+	for (uint32_t i = apply_histogram(0, false); i < apply_histogram(OPERATION_COUNT, false); i++)
+		sums[i] = metrics_load(&shm->areas[PROC_APPLIER]->counters[i]);
+	for (uint32_t i = 0; i < 2 * OPERATION_COUNT; i++)
+	{
+		snprintf(labels, sizeof(labels), "op=\"%s\",%sversion=\"v3\",", operation_labels[i / 2],
+				 success[i % 2]);
+		add_latencies(page, histogram, apply_histogram(i / 2, i % 2), labels, sums);
+	}
+}
+
 /* ==== clients and health checks: as in etcd, a series appears with its first event ==== */
 
 static void
@@ -310,8 +369,20 @@ static const ListedHistogram histograms[] = {
 #define SUM_TRIES 20
 
 static void
+add_requests(uint64_t *sums, const BackendArea *area)
+{
+	uint32_t used = atomic_load_explicit(&area->operations_used, memory_order_relaxed);
+
+	for (uint32_t operation = 0; used != 0 && operation < OPERATION_COUNT; operation++, used >>= 1)
+		for (uint32_t i = 0; (used & 1) != 0 && i < 2 * (REQUEST_BOUNDS + 2); i++)
+			sums[request_histogram(operation, true) + i] +=
+				metrics_load(&area->counters[request_histogram(operation, true) + i]);
+}
+
+static void
 add_area(uint64_t *sums, const BackendArea *area)
 {
+	add_requests(sums, area);
 	for (uint32_t i = 0; i < COUNTER_COUNT; i++)
 		sums[i] += metrics_load(&area->counters[i]);
 	for (uint32_t method = 0; method < METHODS_COUNTED; method++)
@@ -325,7 +396,7 @@ add_area(uint64_t *sums, const BackendArea *area)
  * look like a counter that has begun anew.  But nobody waits for a postmaster that stands still.
  */
 static void
-sum_counters(const Shm *shm, uint64_t *sums)
+sum_counters(const Shm *shm, uint64_t *sums, void (*add_slot)(uint64_t *, const BackendArea *))
 {
 	const _Atomic uint32_t *moved = &shm->requests->counters_moved;
 
@@ -346,11 +417,25 @@ sum_counters(const Shm *shm, uint64_t *sums)
 		{
 			if (atomic_load_explicit(&shm->heads[slot].state, memory_order_acquire) == SLOT_FREE)
 				continue;
-			add_area(sums, shm->areas[slot]);
+			add_slot(sums, shm->areas[slot]);
 		}
 		atomic_thread_fence(memory_order_acquire);
 		if (before % 2 == 0 && atomic_load_explicit(moved, memory_order_relaxed) == before)
 			return;
+	}
+}
+
+void
+metrics_sum_latencies(const Shm *shm, uint64_t buckets[REQUEST_BOUNDS + 1])
+{
+	uint64_t sums[SLOT_COUNTERS];
+
+	sum_counters(shm, sums, add_requests);
+	for (uint32_t bucket = 0; bucket <= REQUEST_BOUNDS; bucket++)
+	{
+		buckets[bucket] = 0;
+		for (uint32_t i = 0; i < 2 * OPERATION_COMPACT; i++)
+			buckets[bucket] += sums[request_histogram(i / 2, i % 2) + bucket];
 	}
 }
 
@@ -361,7 +446,7 @@ metrics_of_counters(MetricsPage *page, const Shm *shm)
 	uint32_t i;
 	uint32_t slot;
 
-	sum_counters(shm, sums);
+	sum_counters(shm, sums, add_area);
 	for (i = 0; i < lengthof(listed); i++)
 	{
 		if (i == 0 || strcmp(listed[i - 1].name, listed[i].name) != 0)
@@ -388,4 +473,5 @@ metrics_of_counters(MetricsPage *page, const Shm *shm)
 	metrics_of_calls(page, sums);
 	metrics_of_requests(page, sums);
 	metrics_of_checks(page, shm, sums);
+	metrics_of_latencies(page, shm, sums);
 }

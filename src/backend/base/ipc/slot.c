@@ -23,9 +23,8 @@
  * Pure functions on one table, for backends, the collector and those who ask.
  */
 
-/* What an operation costs beside its bytes: its place in the log, its answer, the work. */
-#define OPERATION_BYTES 256
-#define READS_A_WRITE 16
+/* A connection without keys counts once it has taken this much time. */
+#define IDLE_NS (20 * NS_PER_MS)
 
 static uint32_t
 traffic_hash_of(Bytes name)
@@ -39,19 +38,33 @@ TrafficSum
 traffic_sum_since(const TrafficSum *now, const TrafficSum *before)
 {
 	if (now->reads < before->reads || now->writes < before->writes ||
-		now->read_bytes < before->read_bytes || now->written_bytes < before->written_bytes)
+		now->read_bytes < before->read_bytes || now->written_bytes < before->written_bytes ||
+		now->examined_bytes < before->examined_bytes || now->events < before->events ||
+		now->event_bytes < before->event_bytes || now->time_ns < before->time_ns)
 		return *now;
 	return (TrafficSum){.reads = now->reads - before->reads,
 						.writes = now->writes - before->writes,
 						.read_bytes = now->read_bytes - before->read_bytes,
-						.written_bytes = now->written_bytes - before->written_bytes};
+						.written_bytes = now->written_bytes - before->written_bytes,
+						.examined_bytes = now->examined_bytes - before->examined_bytes,
+						.events = now->events - before->events,
+						.event_bytes = now->event_bytes - before->event_bytes,
+						.time_ns = now->time_ns - before->time_ns};
 }
 
-uint64_t
-traffic_cost(const TrafficSum *sum)
+bool
+traffic_is_idle(const TrafficTable *table)
 {
-	return (sum->written_bytes + sum->writes * OPERATION_BYTES) * READS_A_WRITE + sum->read_bytes +
-		   sum->reads * OPERATION_BYTES;
+	return traffic_cost(&table->total) == 0 && table->total.time_ns < IDLE_NS &&
+		   table->slowest.took_ns == 0;
+}
+
+uint32_t
+slow_request_checksum(const SlowRequest *request)
+{
+	size_t from = sizeof(request->checksum);
+
+	return crc32c(0, (const uint8_t *) request + from, sizeof(*request) - from);
 }
 
 static void
@@ -92,13 +105,6 @@ traffic_row_of(const Traffic *table, Bytes name)
 }
 
 void
-traffic_add_to(const Traffic *table, uint32_t row, const TrafficSum *sum)
-{
-	table->costs[row] += traffic_cost(sum);
-	traffic_sum_add(&table->rows[row].sum, sum);
-}
-
-void
 traffic_add(const Traffic *table, Bytes name, const TrafficSum *sum)
 {
 	traffic_add_to(table, traffic_row_of(table, name), sum);
@@ -128,6 +134,9 @@ traffic_copy(const TrafficTable *from, TrafficTable *copy)
 	copy->total = from->total;
 	memcpy(copy->client, from->client, sizeof(copy->client));
 	copy->client[sizeof(copy->client) - 1] = '\0';
+	copy->slowest = from->slowest;
+	if (copy->slowest.checksum != slow_request_checksum(&copy->slowest))
+		copy->slowest = (SlowRequest){0};
 	for (uint32_t row = 0; row < TRAFFIC_ROWS; row++)
 		atomic_store_explicit(&copy->prefixes.hashes[row],
 							  traffic_copy_row(&theirs, row, &copy->prefixes.rows[row]),
@@ -143,7 +152,7 @@ traffic_keep_ended(Shm *shm, uint32_t slot)
 	uint64_t head = atomic_load_explicit(&ended->head, memory_order_relaxed);
 	EndedTable *place = &ended->places[head % ENDED_TRAFFIC_CAPACITY];
 
-	if (traffic_cost(&table->total) != 0)
+	if (!traffic_is_idle(table))
 	{
 		place->slot = slot;
 		place->generation =

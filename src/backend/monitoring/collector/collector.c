@@ -34,15 +34,13 @@
  * doc/internals/formats/figures.md describes the format.
  */
 
-#define MAGIC "rusd figures 1\n"
 #define HEADER_BYTES 4096
-#define SLOT_BYTES AlignUp(sizeof(FiguresHour), HEADER_BYTES)
 /*
  * The file has one slot per hour, and a spare slot.  The current hour is written alternately to its
  * own slot and to the spare.
  */
 #define SPARE_SLOT FIGURES_HOURS
-#define FILE_BYTES (HEADER_BYTES + (FIGURES_HOURS + 1) * SLOT_BYTES)
+#define FILE_SLOTS (FIGURES_HOURS + 1)
 
 typedef struct FileHeader
 {
@@ -51,21 +49,23 @@ typedef struct FileHeader
 	uint64_t hour_bytes;
 } FileHeader;
 
-static const FileHeader expected_header = {
-	.magic = MAGIC, .hours = FIGURES_HOURS, .hour_bytes = sizeof(FiguresHour)};
+StaticAssert(sizeof(FiguresHour) == 75040, "another layout needs another format");
+
+static const FileHeader format_1 = {"rusd figures 1\n", FIGURES_HOURS, 56280};
+static const FileHeader format_2 = {"rusd figures 2\n", FIGURES_HOURS, sizeof(FiguresHour)};
 
 static uint64_t
-slot_offset(uint64_t file_slot)
+slot_offset(const FileHeader *format, uint64_t file_slot)
 {
-	return HEADER_BYTES + file_slot * SLOT_BYTES;
+	return HEADER_BYTES + file_slot * AlignUp(format->hour_bytes, HEADER_BYTES);
 }
 
 static uint64_t
-hour_checksum(const FiguresHour *hour)
+hour_checksum(const FileHeader *format, const FiguresHour *hour)
 {
 	size_t from = sizeof(hour->checksum);
 
-	return crc32c(0, (const uint8_t *) hour + from, sizeof(*hour) - from);
+	return crc32c(0, (const uint8_t *) hour + from, format->hour_bytes - from);
 }
 
 /* Logs an error once, until a write succeeds or a different error occurs. */
@@ -104,9 +104,9 @@ create_file(FiguresFile *file)
 	file->file = fs->open(fs, FIGURES_FILE, O_RDWR | O_CREAT | O_TRUNC);
 	if (file->file < 0)
 		return fs_status(file->file);
-	result = fs->truncate(fs, file->file, FILE_BYTES);
+	result = fs->truncate(fs, file->file, slot_offset(&format_2, FILE_SLOTS));
 	if (result >= 0)
-		result = fs->pwrite(fs, file->file, &expected_header, sizeof(expected_header), 0);
+		result = fs->pwrite(fs, file->file, &format_2, sizeof(format_2), 0);
 	if (result < 0)
 	{
 		close_file(file);
@@ -116,13 +116,14 @@ create_file(FiguresFile *file)
 }
 
 static bool
-header_is_valid(const FiguresFile *file)
+has_format(const FiguresFile *file, const FileHeader *format)
 {
 	FileHeader head;
 
-	return file->fs->size(file->fs, file->file) == (int64_t) FILE_BYTES &&
+	return file->file >= 0 &&
+		   file->fs->size(file->fs, file->file) == (int64_t) slot_offset(format, FILE_SLOTS) &&
 		   file->fs->pread(file->fs, file->file, &head, sizeof(head), 0) == sizeof(head) &&
-		   memcmp(&head, &expected_header, sizeof(head)) == 0;
+		   memcmp(&head, format, sizeof(head)) == 0;
 }
 
 static bool
@@ -135,34 +136,94 @@ static Status
 write_slot(const FiguresFile *file, FiguresHour *hour, uint64_t file_slot)
 {
 	hour->saved++;
-	hour->checksum = hour_checksum(hour);
-	return fs_status(
-		file->fs->pwrite(file->fs, file->file, hour, sizeof(*hour), slot_offset(file_slot)));
+	hour->checksum = hour_checksum(&format_2, hour);
+	return fs_status(file->fs->pwrite(file->fs, file->file, hour, sizeof(*hour),
+									  slot_offset(&format_2, file_slot)));
 }
+
+static Status
+write_hours(const FiguresFile *file, Figures *figures, const FiguresHour *except)
+{
+	Status status = RUSD_OK;
+
+	for (uint64_t file_slot = 0; file_slot < FIGURES_HOURS && status == RUSD_OK; file_slot++)
+		if (figures->hours[file_slot].hour != 0 && &figures->hours[file_slot] != except)
+			status = write_slot(file, &figures->hours[file_slot], file_slot);
+	return status;
+}
+
+/* ---- format 1: the same fields in the same order, without the costs and latencies ---- */
+
+#define SUM_1_BYTES offsetof(TrafficSum, examined_bytes)
+
+static void
+take_fields(Bytes *from, void *to, size_t length)
+{
+	(void) bytes_take(from, to, length);
+}
+
+static void
+convert_table(Bytes *from, Traffic table)
+{
+	take_fields(from, (void *) (uintptr_t) table.hashes, table.room * sizeof(*table.hashes));
+	take_fields(from, table.costs, table.room * sizeof(*table.costs));
+	for (TrafficRow *row = table.rows; row < table.rows + table.room; row++)
+	{
+		take_fields(from, &row->sum, SUM_1_BYTES);
+		take_fields(from, &row->length, sizeof(row->length));
+		take_fields(from, row->name, sizeof(row->name));
+	}
+}
+
+static void
+convert_hour(Bytes from, FiguresHour *hour)
+{
+	memset(hour, 0, sizeof(*hour));
+	take_fields(&from, hour, offsetof(FiguresHour, begun_ms));
+	take_fields(&from, &hour->total, SUM_1_BYTES);
+	convert_table(&from, TRAFFIC_OF(&hour->prefixes));
+	convert_table(&from, TRAFFIC_OF(&hour->clients));
+	convert_table(&from, TRAFFIC_OF(&hour->both));
+	for (FiguresSample *sample = hour->samples; sample < hour->samples + FIGURES_SAMPLES; sample++)
+	{
+		take_fields(&from, sample, offsetof(FiguresSample, traffic) + SUM_1_BYTES);
+		take_fields(&from, (uint8_t *) sample + offsetof(FiguresSample, syncs),
+					offsetof(FiguresSample, latencies) - offsetof(FiguresSample, syncs));
+	}
+	Assert(from.length == sizeof(hour->warnings));
+	take_fields(&from, hour->warnings, sizeof(hour->warnings));
+}
+
+/* ---- loading and saving ---- */
 
 /*
  * Returns false if the slot is corrupt.  `is_in_memory` marks the hours that already have a record
  * in memory, which is newer than the file's copy.
  */
 static bool
-load_slot(FiguresFile *file, uint64_t file_slot, const bool is_in_memory[FIGURES_HOURS],
-		  Figures *figures)
+load_slot(FiguresFile *file, const FileHeader *format, uint64_t file_slot,
+		  const bool is_in_memory[FIGURES_HOURS], Figures *figures)
 {
 	FiguresHour *hour = LARGE_STATIC(FiguresHour);
 	FiguresHour *in_memory;
 
-	if (file->fs->pread(file->fs, file->file, hour, sizeof(*hour), slot_offset(file_slot)) !=
-		sizeof(*hour))
+	if (file->fs->pread(file->fs, file->file, hour, format->hour_bytes,
+						slot_offset(format, file_slot)) != (ssize_t) format->hour_bytes)
 		return false;
 	if (hour->hour == 0 && hour->checksum == 0)
 		return true;
-	if (hour->checksum != hour_checksum(hour))
+	if (hour->checksum != hour_checksum(format, hour))
 		return false;
 	in_memory = &figures->hours[hour->hour % FIGURES_HOURS];
 	if (is_in_memory[hour->hour % FIGURES_HOURS] && in_memory->hour == hour->hour)
 		in_memory->saved = Max(in_memory->saved, hour->saved);
 	if (!is_newer(hour, in_memory))
 		return true;
+	if (format == &format_1)
+	{
+		convert_hour((Bytes){(const uint8_t *) hour, format->hour_bytes}, in_memory);
+		return true;
+	}
 	memcpy(in_memory, hour, sizeof(*hour));
 	/* Copy the record to its own slot, because the next hour will overwrite the spare. */
 	if (file_slot == SPARE_SLOT)
@@ -174,10 +235,14 @@ load_slot(FiguresFile *file, uint64_t file_slot, const bool is_in_memory[FIGURES
 static Status
 open_file(FiguresFile *file, Figures *figures)
 {
+	const FileHeader *format;
+	Status status;
+
 	file->file = file->fs->open(file->fs, FIGURES_FILE, O_RDWR);
 	if (file->file < 0 && file->file != -ENOENT)
 		return fs_status(file->file);
-	if (file->file >= 0 && header_is_valid(file))
+	format = has_format(file, &format_1) ? &format_1 : &format_2;
+	if (has_format(file, format))
 	{
 		bool is_in_memory[FIGURES_HOURS];
 		uint64_t corrupt = 0;
@@ -185,7 +250,7 @@ open_file(FiguresFile *file, Figures *figures)
 		for (uint64_t file_slot = 0; file_slot < FIGURES_HOURS; file_slot++)
 			is_in_memory[file_slot] = figures->hours[file_slot].hour != 0;
 		for (uint64_t file_slot = 0; file_slot <= SPARE_SLOT; file_slot++)
-			corrupt += !load_slot(file, file_slot, is_in_memory, figures);
+			corrupt += !load_slot(file, format, file_slot, is_in_memory, figures);
 		/*
 		 * An interrupted write can tear one slot, so that is not reported.  The other copy of that
 		 * hour is intact.
@@ -193,15 +258,16 @@ open_file(FiguresFile *file, Figures *figures)
 		if (corrupt > 1)
 			log_warn("skipping corrupt hourly statistics", LOG_TEXT("file", FIGURES_FILE),
 					 LOG_UNSIGNED("hours", corrupt));
-		return RUSD_OK;
+		if (format == &format_2)
+			return RUSD_OK;
 	}
-	if (file->file >= 0)
-	{
+	else if (file->file >= 0)
 		log_warn("statistics file is corrupt or from another version: creating a new one",
 				 LOG_TEXT("file", FIGURES_FILE));
+	if (file->file >= 0)
 		close_file(file);
-	}
-	return create_file(file);
+	status = create_file(file);
+	return status == RUSD_OK ? write_hours(file, figures, NULL) : status;
 }
 
 void
@@ -216,17 +282,14 @@ figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_fin
 	Status status = file->file >= 0 ? RUSD_OK : open_file(file, figures);
 	bool is_spare_next = hour->saved % 2 != 0; /* write_slot() increments `saved` */
 
-	if (status == RUSD_OK && (is_final || is_spare_next))
+	/* An idle hour is saved only once, and has no earlier copy to protect. */
+	if (status == RUSD_OK && hour->saved != 0 && (is_final || is_spare_next))
 		status = write_slot(file, hour, SPARE_SLOT);
 	if (status == RUSD_OK && (is_final || !is_spare_next))
 		status = write_slot(file, hour, hour->hour % FIGURES_HOURS);
+	/* After a failed write the file may lack other hours, so rewrite them all. */
 	if (status == RUSD_OK && file->complaint != RUSD_OK)
-	{
-		/* After a failed write the file may lack other hours, so rewrite them all. */
-		for (uint64_t file_slot = 0; file_slot < FIGURES_HOURS && status == RUSD_OK; file_slot++)
-			if (figures->hours[file_slot].hour != 0 && &figures->hours[file_slot] != hour)
-				status = write_slot(file, &figures->hours[file_slot], file_slot);
-	}
+		status = write_hours(file, figures, hour);
 	report_status(file, status);
 }
 
@@ -263,6 +326,22 @@ row_delta(const TrafficRow *now, const TrafficTable *before, uint32_t row)
 	return traffic_sum_since(&now->sum, &old->sum);
 }
 
+#define SAMPLE_NS (NS_PER_HOUR / FIGURES_SAMPLES)
+
+/* A request that began in the previous hour counts for the first sample. */
+static void
+add_slow(FiguresHour *hour, const SlowRequest *request)
+{
+	uint64_t began_ns = Max(request->wall_ms * NS_PER_MS, hour->hour * NS_PER_HOUR);
+	SlowRequest *list = hour->samples[began_ns % NS_PER_HOUR / SAMPLE_NS].slowest, *fastest = list;
+
+	for (SlowRequest *each = list; each < list + FIGURES_SLOW; each++)
+		if (each->took_ns < fastest->took_ns)
+			fastest = each;
+	if (request->took_ns > fastest->took_ns)
+		*fastest = *request;
+}
+
 /* Adds the difference between `now` and taken->table, and then copies `now` to taken->table. */
 static void
 add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, CollectedTable *taken)
@@ -274,7 +353,9 @@ add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, Colle
 	TrafficSum sum = traffic_sum_since(&now->total, &before->total);
 
 	traffic_sum_add(&hour->total, &sum);
-	if (traffic_cost(&sum) != 0)
+	if (now->slowest.checksum != before->slowest.checksum)
+		add_slow(hour, &now->slowest);
+	if (traffic_weight(&sum) != 0)
 		traffic_add(&clients, (Bytes){(const uint8_t *) now->client, strlen(now->client)}, &sum);
 	for (uint32_t i = 0; i < TRAFFIC_ROWS; i++)
 	{
@@ -286,7 +367,7 @@ add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, Colle
 		if (now->prefixes.hashes[i] == 0)
 			continue;
 		sum = row_delta(row, before, i);
-		if (traffic_cost(&sum) == 0)
+		if (traffic_weight(&sum) == 0)
 			continue;
 		traffic_add(&prefixes, (Bytes){row->name, row->length}, &sum);
 		/* Also count it for the pair of client and prefix. */
@@ -341,10 +422,11 @@ collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 
 	if (atomic_load_explicit(&slot_head->state, memory_order_acquire) == SLOT_FREE)
 		return false;
-	/* Even reading `taken` would allocate a page for a client that only watches. */
-	if (traffic_cost(&shm->areas[slot]->traffic.total) == 0)
+	/* Even reading `taken` would allocate a page for an idle client. */
+	if (traffic_is_idle(&shm->areas[slot]->traffic))
 		return false;
 	if (taken->generation == generation &&
+		shm->areas[slot]->traffic.slowest.checksum == taken->table.slowest.checksum &&
 		memcmp(&shm->areas[slot]->traffic.total, &taken->table.total, sizeof(TrafficSum)) == 0)
 		return false;
 	traffic_copy(&shm->areas[slot]->traffic, &copy);
@@ -356,7 +438,7 @@ collect_slot(Shm *shm, uint32_t slot, FiguresHour *hour)
 	if (atomic_load_explicit(&shm->ended_traffic->head, memory_order_relaxed) !=
 			shm->taken_traffic->ended ||
 		atomic_load_explicit(&slot_head->generation, memory_order_relaxed) != generation ||
-		traffic_cost(&copy.total) == 0)
+		traffic_is_idle(&copy))
 		return false;
 	add_table(hour, &copy, generation, taken);
 	return true;
@@ -377,8 +459,6 @@ collector_add_traffic(Shm *shm, FiguresHour *hour)
 }
 
 /* ==== samples ==== */
-
-#define SAMPLE_NS (NS_PER_HOUR / FIGURES_SAMPLES)
 
 StaticAssert(HISTOGRAM_BOUNDS_WAL_FSYNC + 1 <= lengthof(((Sampler *) 0)->syncs),
 			 "the histogram fits");
@@ -431,6 +511,20 @@ add_syncs(Sampler *sampler, const Shm *shm, FiguresSample *sample)
 }
 
 static void
+add_latencies(Sampler *sampler, const Shm *shm, FiguresSample *sample)
+{
+	uint64_t buckets[lengthof(sample->latencies)];
+
+	metrics_sum_latencies(shm, buckets);
+	for (size_t i = 0; i < lengthof(buckets); i++)
+	{
+		uint64_t delta = counter_delta(&sampler->latencies[i], buckets[i]);
+
+		sample->latencies[i] += sampler->has_begun ? delta : 0;
+	}
+}
+
+static void
 add_warning(FiguresHour *hour, const char *message, uint64_t lines, uint64_t wall_ms)
 {
 	for (uint32_t i = 0; i < FIGURES_WARNINGS; i++)
@@ -474,6 +568,7 @@ collector_take_sample(Sampler *sampler, const Shm *shm, uint64_t wall_ns, const 
 	shm_root_read(shm, &root);
 	traffic_sum_add(&sample->traffic, traffic);
 	add_syncs(sampler, shm, sample);
+	add_latencies(sampler, shm, sample);
 	add_warnings(hour, sample, wall_ns / NS_PER_MS);
 	sample->leader_changes += leader_change_delta(
 		sampler, load_counter(&shm->areas[PROC_RAFT]->counters[COUNTER_LEADER_CHANGES]));
@@ -550,9 +645,14 @@ collect(Collector *collector)
 	 */
 	if (collector->hour == NULL || collector->hour->hour != now)
 	{
+		bool is_first =
+			collector->hour == NULL && my_shm->figures->hours[now % FIGURES_HOURS].hour != now;
+
 		if (collector->hour != NULL)
 			save(collector, true);
 		collector->hour = figures_hour(my_shm->figures, now);
+		if (is_first)
+			collector->hour->begun_ms = wall_ns / NS_PER_MS;
 	}
 	save_timeline(collector);
 	before = collector->hour->total;

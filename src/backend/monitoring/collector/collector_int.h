@@ -23,6 +23,7 @@ typedef struct Sampler
 {
 	bool has_begun;
 	uint64_t syncs[16]; /* histogram of WAL sync durations */
+	uint64_t latencies[REQUEST_BOUNDS + 1];
 	uint64_t leader_changes;
 } Sampler;
 
@@ -41,14 +42,14 @@ typedef struct FiguresFile
 } FiguresFile;
 
 /*
- * Creates a new file if it is missing or corrupt.  If that fails, statistics stay in memory, and
- * figures_save() retries.
+ * Creates a new file if it is missing or corrupt, and converts one of format 1.  If that fails,
+ * statistics stay in memory, and figures_save() retries.
  */
 extern void figures_load(FiguresFile *file, Figures *figures);
 /*
  * Writes the record alternately to its own slot and to the spare, so that one copy survives an
- * interrupted write.  `is_final` writes both, for the end of the hour or of the process.  After a
- * failed write, also rewrites all other hours.
+ * interrupted write.  `is_final` writes both, for the end of the hour or of the process, unless
+ * the hour was never saved.  After a failed write, also rewrites all other hours.
  */
 extern void figures_save(FiguresFile *file, Figures *figures, FiguresHour *hour, bool is_final);
 

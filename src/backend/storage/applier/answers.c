@@ -62,14 +62,15 @@ want_alarm(const Applier *applier)
 }
 
 void
-answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result)
+answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result, uint64_t took_ns)
 {
 	Reply reply = {.sequence = header->id.sequence,
 				   .generation = header->id.generation,
 				   .status = (uint32_t) result->status,
 				   .revision = result->revision,
 				   .value = result->value,
-				   .position = (uint32_t) applier->log_position};
+				   .position = (uint32_t) applier->log_position,
+				   .apply_ns = took_ns};
 
 	if (!request_is_ours(applier, &header->id))
 	{

@@ -226,7 +226,8 @@ extern Status version_keep(Applier *applier, bool is_stored);
 extern void version_repair(Applier *applier);
 
 /* The following functions are in answers.c. */
-extern void answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result);
+extern void answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result,
+					   uint64_t took_ns);
 /* Sends the answers of the batch.  To be called after the batch is published. */
 extern void answers_send(Applier *applier);
 /*

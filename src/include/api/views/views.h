@@ -1,6 +1,6 @@
 /*
  * views.h
- *	  Audit logging and slow call logging.
+ *	  Audit logging, latencies and slow calls.
  *
  * src/include/api/views/views.h
  */
@@ -21,10 +21,11 @@ extern Status audit_allows(const RpcCall *call);
 
 /* ---- slow.c ---- */
 /*
- * Log the call if it was slow.  Call slow_look() before sending the response.  If the response is
- * produced as the client reads it, also call slow_look_sent() at its end.
+ * Count the call's latency, and log it if it was slow.  Call slow_look() before sending the
+ * response.  Call slow_look_gone() when the client has left without one, or has read one that was
+ * produced meanwhile.
  */
 extern void slow_look(RpcCall *call);
-extern void slow_look_sent(const RpcCall *call);
+extern void slow_look_gone(const RpcCall *call, int code);
 
 #endif /* VIEWS_VIEWS_H */

@@ -10,6 +10,7 @@
 #ifndef ACTIVITY_FIGURES_H
 #define ACTIVITY_FIGURES_H
 
+#include "base/activity/metrics.h"
 #include "base/ipc/traffic.h"
 
 #define FIGURES_FILE "figures"
@@ -17,6 +18,7 @@
 
 #define FIGURES_SAMPLES 12 /* samples per hour */
 #define FIGURES_WARNINGS 16
+#define FIGURES_SLOW 4 /* requests per sample */
 
 /* Activity during five minutes, and the state at their end. */
 typedef struct FiguresSample
@@ -35,6 +37,8 @@ typedef struct FiguresSample
 	uint64_t data_bytes;
 	uint64_t used_bytes;
 	uint64_t connections;
+	uint64_t latencies[REQUEST_BOUNDS + 1]; /* see metrics_sum_latencies() */
+	SlowRequest slowest[FIGURES_SLOW];
 } FiguresSample;
 
 typedef struct FiguresWarning
@@ -50,6 +54,7 @@ typedef struct FiguresHour
 	uint64_t checksum; /* CRC-32C of everything after this field; used only in the file */
 	uint64_t hour;     /* hours since 1970; 0: unused slot */
 	uint64_t saved;    /* how often this hour was written to the file */
+	uint64_t begun_ms; /* when the member began to count in this hour; 0: at its start */
 	TrafficSum total;  /* includes the traffic of evicted rows */
 	TRAFFIC_ARRAYS(96) prefixes;
 	TRAFFIC_ARRAYS(48) clients;

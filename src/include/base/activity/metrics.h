@@ -31,6 +31,19 @@ typedef enum ApiVersion
 	API_VERSION_COUNT = API_VERSION_3_0 + 10
 } ApiVersion;
 
+typedef enum Operation
+{
+#define RUSD_OPERATION(symbol, label) OPERATION_##symbol,
+#include "base/activity/operationlist.h"
+	OPERATION_COUNT
+} Operation;
+
+/* etcd's bounds for whole requests, and for the work of reading a range or applying an entry. */
+#define REQUEST_FIRST_NS 1000000
+#define REQUEST_BOUNDS 14
+#define WORK_FIRST_NS 100000
+#define WORK_BOUNDS 20
+
 /* A histogram has a counter for each bound, one for longer times, and one for the sum of times. */
 typedef enum Counter
 {
@@ -45,7 +58,9 @@ typedef enum Counter
 	COUNTER_CHECKS,
 	/* For each ApiVersion, its unary calls and then its streams. */
 	COUNTER_REQUESTS = COUNTER_CHECKS + 2 * CHECK_COUNT,
-	COUNTER_COUNT = COUNTER_REQUESTS + 2 * API_VERSION_COUNT
+	/* The histograms of ranges that have succeeded, and of those that have failed. */
+	COUNTER_RANGE_TIMES = COUNTER_REQUESTS + 2 * API_VERSION_COUNT,
+	COUNTER_COUNT = COUNTER_RANGE_TIMES + 2 * (WORK_BOUNDS + 2)
 } Counter;
 
 typedef enum Gauge
@@ -96,8 +111,33 @@ typedef enum CallCounter
 	CALL_COUNTERS = CALLS_TIMES + CALL_TIME_BOUNDS + 2
 } CallCounter;
 
-StaticAssert(COUNTER_COUNT + METHODS_COUNTED * CALL_COUNTERS <= SLOT_COUNTERS,
+#define CALL_COUNTERS_END (COUNTER_COUNT + METHODS_COUNTED * CALL_COUNTERS)
+
+StaticAssert(CALL_COUNTERS_END + 2 * OPERATION_COUNT * (REQUEST_BOUNDS + 2) <= SLOT_COUNTERS,
 			 "counters fit into a slot");
+StaticAssert(COUNTER_COUNT + 2 * OPERATION_COUNT * (WORK_BOUNDS + 2) <= CALL_COUNTERS_END,
+			 "the applier's histograms fit");
+StaticAssert(OPERATION_COUNT <= 32, "BackendArea.operations_used has a bit for each");
+
+/* Counted from the end, so that frequent operations share a page with BackendArea.traffic. */
+static inline uint32_t
+request_histogram(uint32_t operation, bool has_failed)
+{
+	return SLOT_COUNTERS - (2 * operation + has_failed + 1) * (REQUEST_BOUNDS + 2);
+}
+
+static inline uint32_t
+range_histogram(bool has_failed)
+{
+	return COUNTER_RANGE_TIMES + (has_failed ? WORK_BOUNDS + 2 : 0);
+}
+
+/* Only in the applier's area.  It serves no calls, so these take the place of call counters. */
+static inline uint32_t
+apply_histogram(uint32_t operation, bool has_failed)
+{
+	return COUNTER_COUNT + (2 * operation + has_failed) * (WORK_BOUNDS + 2);
+}
 
 /*
  * `what` is a CallCounter, or CALLS_HANDLED + a gRPC code, or CALLS_TIMES + a place in the
@@ -188,6 +228,27 @@ observe_time(_Atomic uint64_t *places, uint64_t first, uint32_t bounds, uint64_t
 #define observe_peer(area, symbol, ns)                                                             \
 	observe_time(&(area)->peer_counters[PEER_HISTOGRAM_##symbol], PEER_HISTOGRAM_FIRST_##symbol,   \
 				 PEER_HISTOGRAM_BOUNDS_##symbol, ns)
+
+static inline void
+observe_request(BackendArea *area, Operation operation, bool has_failed, uint64_t ns)
+{
+	uint32_t used = atomic_load_explicit(&area->operations_used, memory_order_relaxed);
+
+	atomic_store_explicit(&area->operations_used, used | UINT32_C(1) << operation,
+						  memory_order_relaxed);
+	observe_time(&area->counters[request_histogram(operation, has_failed)], REQUEST_FIRST_NS,
+				 REQUEST_BOUNDS, ns);
+}
+
+/* `histogram` is the result of range_histogram() or apply_histogram(). */
+static inline void
+observe_work(BackendArea *area, uint32_t histogram, uint64_t ns)
+{
+	observe_time(&area->counters[histogram], WORK_FIRST_NS, WORK_BOUNDS, ns);
+}
+
+/* Counts this member's requests on keys and leases since its start, by bucket. */
+extern void metrics_sum_latencies(const Shm *shm, uint64_t buckets[REQUEST_BOUNDS + 1]);
 
 /* Counts how long a call of a method took.  To be called only if metrics_are_extensive(). */
 extern void observe_call(BackendArea *area, uint32_t method, uint64_t ns);

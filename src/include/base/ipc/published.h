@@ -46,6 +46,12 @@ typedef enum KeyScope
 	SCOPE_RANGE   /* a range that begins with the key shown */
 } KeyScope;
 
+static inline const char *
+key_scope_name(uint32_t scope)
+{
+	return scope == SCOPE_KEY ? "key" : scope == SCOPE_PREFIX ? "prefix" : "range";
+}
+
 /*
  * The backend zeroes `number` before it changes the rest, and stores the new number last.  Numbers
  * are never reused, so a copy is consistent if `number` was the same before and after.

@@ -64,7 +64,7 @@ typedef struct Reply
 	 * in raft's replies.
 	 */
 	uint32_t position;
-	uint64_t padding;
+	uint64_t apply_ns; /* how long the applier took for the entry */
 } Reply;
 
 StaticAssert(sizeof(Reply) == 64, "a reply fills one cache line");

@@ -20,6 +20,7 @@
 #ifndef IPC_TRAFFIC_H
 #define IPC_TRAFFIC_H
 
+#include "base/ipc/published.h"
 #include "base/ipc/shmem.h"
 
 /*
@@ -31,13 +32,20 @@
 #define TRAFFIC_NAME_BYTES (TRAFFIC_CLIENT_BYTES + TRAFFIC_PREFIX_BYTES)
 #define TRAFFIC_ROWS 48 /* rows in the table of a backend */
 
-/* Counts successful operations on keys.  Each operation in a transaction counts. */
+/*
+ * Reads and writes count if they succeed, and each operation in a transaction counts.  Examined
+ * bytes and time also count for requests that fail.
+ */
 typedef struct TrafficSum
 {
 	uint64_t reads;
 	uint64_t writes;
 	uint64_t read_bytes;
 	uint64_t written_bytes;
+	uint64_t examined_bytes; /* see PageAccess */
+	uint64_t events;         /* sent to watches */
+	uint64_t event_bytes;
+	uint64_t time_ns; /* the backend's work without waits, and the applier's work */
 } TrafficSum;
 
 typedef struct TrafficRow
@@ -67,10 +75,27 @@ typedef struct Traffic
 #define TRAFFIC_OF(arrays)                                                                         \
 	((Traffic){lengthof((arrays)->hashes), (arrays)->hashes, (arrays)->costs, (arrays)->rows})
 
+/* It is stored, so it has names instead of numbers.  Strings may lack their NUL. */
+typedef struct SlowRequest
+{
+	uint32_t checksum;   /* detects a torn copy, and identifies the request */
+	uint8_t code;        /* gRPC's */
+	uint8_t scope;       /* KeyScope */
+	uint16_t key_length; /* above PUBLISHED_KEY_BYTES if `key` is truncated */
+	uint64_t wall_ms;    /* when it began */
+	uint64_t took_ns;    /* 0: unused entry */
+	uint64_t waited_ns;  /* for `wait`, which is the longest part of took_ns */
+	char wait[8];
+	char method[24];
+	char client[TRAFFIC_CLIENT_BYTES];
+	uint8_t key[PUBLISHED_KEY_BYTES];
+} SlowRequest;
+
 typedef struct TrafficTable
 {
-	TrafficSum total; /* includes the traffic of evicted rows */
+	TrafficSum total; /* includes the traffic of evicted rows, and time that has no prefix */
 	char client[TRAFFIC_CLIENT_BYTES];
+	SlowRequest slowest; /* since the collector has taken the previous one */
 	TRAFFIC_ARRAYS(TRAFFIC_ROWS) prefixes;
 } TrafficTable;
 
@@ -112,6 +137,10 @@ traffic_sum_add(TrafficSum *to, const TrafficSum *sum)
 	to->writes += sum->writes;
 	to->read_bytes += sum->read_bytes;
 	to->written_bytes += sum->written_bytes;
+	to->examined_bytes += sum->examined_bytes;
+	to->events += sum->events;
+	to->event_bytes += sum->event_bytes;
+	to->time_ns += sum->time_ns;
 }
 
 /*
@@ -119,12 +148,48 @@ traffic_sum_add(TrafficSum *to, const TrafficSum *sum)
  * this returns `now`.
  */
 extern TrafficSum traffic_sum_since(const TrafficSum *now, const TrafficSum *before);
-/* A write weighs as much as 16 reads, because every member logs and stores it. */
-extern uint64_t traffic_cost(const TrafficSum *sum);
+
+/* What an operation costs beside its bytes: its place in the log, its answer, the work. */
+#define TRAFFIC_OPERATION_BYTES 256
+#define TRAFFIC_READS_A_WRITE 16
+/* What costs about as much as sending one byte. */
+#define TRAFFIC_EXAMINED_A_BYTE 4
+#define TRAFFIC_NS_A_BYTE 16
+
+/*
+ * A write weighs as much as 16 reads, because every member logs and stores it.  Time does not
+ * count, so that the same requests always rank alike.
+ */
+static inline uint64_t
+traffic_cost(const TrafficSum *sum)
+{
+	return (sum->written_bytes + sum->writes * TRAFFIC_OPERATION_BYTES) * TRAFFIC_READS_A_WRITE +
+		   sum->read_bytes + sum->event_bytes +
+		   (sum->reads + sum->events) * TRAFFIC_OPERATION_BYTES +
+		   sum->examined_bytes / TRAFFIC_EXAMINED_A_BYTE;
+}
+
+/* The same with time, which a row of Traffic.costs counts. */
+static inline uint64_t
+traffic_weight(const TrafficSum *sum)
+{
+	return traffic_cost(sum) + sum->time_ns / TRAFFIC_NS_A_BYTE;
+}
+
+/* Is there nothing to collect?  That includes brief connections without keys, such as probes. */
+extern bool traffic_is_idle(const TrafficTable *table);
+extern uint32_t slow_request_checksum(const SlowRequest *request);
 /* Only the writer of the table may call this. */
 extern void traffic_add(const Traffic *table, Bytes name, const TrafficSum *sum);
+
 /* Like traffic_add(), but for a caller that already knows the row of the name. */
-extern void traffic_add_to(const Traffic *table, uint32_t row, const TrafficSum *sum);
+static inline void
+traffic_add_to(const Traffic *table, uint32_t row, const TrafficSum *sum)
+{
+	table->costs[row] += traffic_weight(sum);
+	traffic_sum_add(&table->rows[row].sum, sum);
+}
+
 /*
  * Returns the row of this name.  In a full table, a new name evicts the row with the lowest cost.
  */
@@ -134,7 +199,7 @@ extern uint32_t traffic_row_of(const Traffic *table, Bytes name);
  * process has changed the name while it was copied.
  */
 extern uint32_t traffic_copy_row(const Traffic *table, uint32_t row, TrafficRow *copy);
-/* Leaves out rows whose name another process changed during the copy. */
+/* Leaves out rows and a slow request that another process changed during the copy. */
 extern void traffic_copy(const TrafficTable *from, TrafficTable *copy);
 
 #endif /* IPC_TRAFFIC_H */

@@ -208,6 +208,8 @@ struct PageAccess
 	 * limit it per event loop iteration (rpc/rpc.h).
 	 */
 	uint64_t work;
+	/* Bytes of the keys and values that reads have visited.  A backend takes them for its statistics. */
+	uint64_t examined;
 	/* The process will soon want most leaves, as when the log is repeated after a start. */
 	bool wants_neighbours;
 };

@@ -705,6 +705,7 @@ range_next_by_key(RangeReader *reader, RangeItem *item)
 	{
 		begin_walk(reader, reader->descending);
 		reader->walk.known = true; /* reader->emit says when to stop */
+		reader->walk.is_examined = reader->found.count > 0;
 		reader->walking = true;
 	}
 	for (uint64_t looked = 1;; looked++)

@@ -56,6 +56,7 @@ walk_begin(RangeWalk *walk, const Snapshot *snapshot, Bytes key, Bytes range_end
 	walk->descending = descending;
 	walk->known = false;
 	walk->only_counts = false;
+	walk->is_examined = false;
 	walk->started = false;
 	walk->passed = false;
 	walk->ended = !newest;
@@ -424,6 +425,9 @@ walk_next_item(RangeWalk *walk, RangeItem *item)
 {
 	Status status = walk_step(walk, item);
 
+	if (status == RUSD_OK && !walk->is_examined)
+		walk->access->examined +=
+			item->cell.key_length + (walk->only_counts ? 0 : item->value_length);
 	if (status == RUSD_OK && unlikely(item->cell.key_length >= BYTES_PER_LOOK))
 		limit_spend(walk->left, item->cell.key_length / BYTES_PER_LOOK);
 	return status;

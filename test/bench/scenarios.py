@@ -20,6 +20,9 @@ SUSTAINED_SECONDS = 5
 COST_IN_FLIGHT, BYTES_IN_FLIGHT, REPLICATED_IN_FLIGHT = 2000, 32 * MB, MB
 OVERHEAD = 100                  # bytes for each key
 WINDOW = 64 * 1024              # that an unread stream fills
+IDLE_STREAMS_PER_MIB = 20       # of a member's memory, as reference/memory.md promises
+IDLE_STREAMS_MAX = 10000
+DUMP_BYTES = 3 * MB
 
 
 class Kind(NamedTuple):
@@ -35,6 +38,7 @@ KINDS = {"put": Kind(writes=True), "txn": Kind(writes=True), "delete": Kind(2, w
          "resume": Kind(5, reads=LIST_KEYS, needs_history=True, wait=0.1), "lease": Kind(3), "keepalive": Kind(5),
          "lock": Kind(8, needs_history=True), "status": Kind(2), "login": Kind(5), "sorted": Kind(2, reads=LIST_KEYS), "conflict": Kind(reads=1),
          "stream-lookup": Kind(8, reads=LIST_KEYS), "watch-lookup": Kind(8, reads=LIST_KEYS, needs_history=True, wait=0.1)}
+RANGE_STREAMS = {"list-stream", "stream-lookup"}
 COMMON_KINDS = ["put", "list", "watch", "lease"]        # drawn twice as often
 COMMON_SUSTAINED_KINDS = 10 * ["get"] + 2 * ["stream-lookup", "watch-lookup", "conflict", "list"]
 
@@ -70,6 +74,9 @@ class Program(NamedTuple):
     background: list[str]       # what an administrator does meanwhile
     fill: int                   # bytes that are written first
     vanish: bool                # the program replaces a copy of itself whose machine lost power
+    idle_streams: int = 0       # watches on the first connection, each on its own stream
+    proxy: bool = False         # the clients share the connections of an HTTP/2 proxy
+    physical: bool = False      # compactions wait for the removal
     # Only for sustained load:
     seconds: float = 0          # that it lasts, instead of rounds
     workers: tuple[int, ...] = ()       # of each kind
@@ -81,6 +88,13 @@ class Program(NamedTuple):
     narrow: bool = False        # stream windows stay at WINDOW
     cancel: float = 0           # the fraction of calls that are cancelled midway
     patient: bool = False       # calls announce no deadline
+    backlog: float = 0          # seconds for which the workers fill the link, if that is long
+    dump: int = 0               # bytes of the list that the operation "dump" reads
+    slow: int = 0               # lists on the first connection that are read steadily, but slowly
+    disk_mib: int = 0           # of the data directory; 0: no limit
+
+    def without_idle(self) -> Program:
+        return self._replace(idle=0, idle_streams=0)
 
     def __str__(self) -> str:
         load = "%s for %d s" % (" + ".join("%d x %s" % pair for pair in zip(self.workers, self.kinds)), self.seconds) if self.seconds else \
@@ -88,6 +102,8 @@ class Program(NamedTuple):
         parts = [load, "%d connection%s" % (self.connections, "s"[:self.connections > 1]), self.idle and "%d idle" % self.idle, "%d B values" % self.size,
                  self.link and "link of %d Mbit/s" % self.link, self.reader and "reading %d Mbit/s" % self.reader, self.pause and "pausing %d s" % self.pause,
                  self.unread and "%d unread streams" % self.unread, self.narrow and "narrow windows", self.cancel and "cancelling %d%%" % (100 * self.cancel),
+                 self.idle_streams and "%d idle streams" % self.idle_streams, self.slow and "%d slow streams" % self.slow, self.proxy and "through a proxy",
+                 self.disk_mib and "disk of %d MiB" % self.disk_mib, self.physical and "physical compactions",
                  self.patient and "no deadlines", self.background and "during " + "+".join(self.background),
                  self.fill and "after writing %d MB" % (self.fill // MB), self.vanish and "after a client vanished"]
         return ", ".join(filter(None, parts))
@@ -142,6 +158,11 @@ def sustained_workers(kind: Kind, size: int, keys: int, members: int, cost: floa
     return max(int(min(cost / kind.cost, in_flight / max(transferred, OVERHEAD), REPLICATED_IN_FLIGHT / max(replicated, 1))), 1)
 
 
+def idle_most(environment: Environment) -> int:
+    """Returns a number of connections that is within rusd's documented limit."""
+    return {256: 200, 512: 400}.get(environment.memory_mib, 900)
+
+
 def draw_sustained(chooser: random.Random, environment: Environment) -> Program:
     names = draw_kinds(chooser, environment, COMMON_SUSTAINED_KINDS)
     size = chooser.choice([100, 2000, 2000, 3000, 3000, 4000, 4000, 6000, 10000, 16000, 32000, MB])
@@ -158,7 +179,7 @@ def draw_sustained(chooser: random.Random, environment: Environment) -> Program:
 
     pause = chooser.choice([1, 2, 2, 12]) if chooser.random() < 0.25 else 0     # 12 s outlasts rusd's timeouts
     # Each unread stream costs a commit and a window of data before the load starts.
-    unread = chooser.choice([4, 20, 40]) if chooser.random() < 0.3 else 0
+    unread = chooser.choice([4, 20, 40, 300]) if chooser.random() < 0.3 else 0
     unread = min(unread, int(SECONDS / (2 * environment.commit_seconds + WINDOW / rate)))
     # Go's client otherwise widens its windows until they hold a whole list.
     narrow = unread > 0 or any(name.endswith("-lookup") for name in names) or chooser.random() < 0.2
@@ -169,11 +190,86 @@ def draw_sustained(chooser: random.Random, environment: Environment) -> Program:
     if pause >= 10 and "compact" in background:
         background.remove("compact")
     return Program(names, sum(workers), 0, min(chooser.choice([1, 1, 1, 1, 2, 8]), sum(workers)), size, keys, background, fill=0, vanish=False,
-                   seconds=max(SUSTAINED_SECONDS, pause + 3), workers=workers, idle=chooser.choice([0, 200, 64, 64]), link=link, reader=reader,
+                   seconds=max(SUSTAINED_SECONDS, pause + 3), workers=workers, idle=chooser.choice([0, 64, 200, idle_most(environment)]), link=link, reader=reader,
                    pause=pause, unread=unread, narrow=narrow, cancel=cancel, patient=chooser.random() < 0.5)
+
+
+def with_workers(program: Program, **counts: int) -> Program:
+    workers = {**dict(zip(program.kinds, program.workers)), **counts}
+    return program._replace(kinds=list(workers), workers=tuple(workers.values()), concurrency=sum(workers.values()))
+
+
+def on_slow_link(chooser: random.Random, program: Program) -> Program:
+    """Leaves the link to the workers that the caller adds, and a few of the others."""
+    size = chooser.choice([6000, 10000])
+    return program._replace(link=chooser.choice([30, 50]), reader=0, pause=0, seconds=SUSTAINED_SECONDS, connections=1, size=size, keys=LIST_KEYS,
+                            workers=(1,) * len(program.kinds), unread=min(program.unread, 20),
+                            background=[name for name in program.background if name not in ("backup", "bulk")])
+
+
+def with_long_lists(chooser: random.Random, environment: Environment, program: Program) -> Program:
+    program, lists = on_slow_link(chooser, program), chooser.choice([8, 12])
+    return with_workers(program, dump=lists, get=1)._replace(idle=idle_most(environment), dump=DUMP_BYTES, backlog=lists * DUMP_BYTES / (program.link * MB / 8))
+
+
+def with_backlog(chooser: random.Random, program: Program) -> Program:
+    """The responses to writes compete with seconds of gets, and with compactions."""
+    program, seconds = on_slow_link(chooser, program), chooser.choice([2, 3])
+    program = with_workers(program, get=int(seconds * program.link * MB / 8 / program.size), delete=20)
+    if not any(KINDS[name].needs_history for name in program.kinds):
+        program = program._replace(background=sorted({*program.background, "compact"}), physical=True)
+    return program._replace(backlog=seconds)
+
+
+def with_slow_streams(chooser: random.Random, program: Program) -> Program:
+    if program.link or program.reader or program.size * program.keys < 4 * WINDOW:
+        return program
+    # A documented limit: further RangeStreams wait while 224 keep a snapshot.
+    slow = 60 if RANGE_STREAMS & set(program.kinds) else chooser.choice([60, 260, 260])
+    return with_workers(program, list=1)._replace(slow=slow, unread=0, narrow=True)
+
+
+def with_small_disk(environment: Environment, program: Program) -> Program:
+    """The disk is in memory, and the quota leaves no room for the workers' writes."""
+    if environment.members > 1 or environment.memory_mib in (256, 512) or environment.sync_ms > 10:
+        return program
+    return with_workers(program._replace(kinds=[], workers=()), get=4)._replace(
+        disk_mib=128, background=["churn"], seconds=2 * SUSTAINED_SECONDS, connections=1, link=0, reader=0, pause=0, unread=0, narrow=True)
+
+
+def draw_idle_streams(chooser: random.Random, environment: Environment, program: Program) -> Program:
+    most = min(IDLE_STREAMS_PER_MIB * environment.memory_mib or math.inf, IDLE_STREAMS_MAX)
+    # Connections and unread streams take from the same memory.
+    if program.vanish or program.fill or program.connections > 8 or program.unread > 40:
+        return program
+    return program._replace(idle_streams=int(most * chooser.choice([0.3, 0.45, 0.7, 1])), idle=min(program.idle, 64))
+
+
+def with_crowd(chooser: random.Random, environment: Environment, program: Program) -> Program:
+    """Many writes or unread responses need memory next to idle streams."""
+    size, workers = chooser.choice([(100, {"put": 1500}), (8000, {"stream-lookup": 32})])
+    program = with_workers(program._replace(kinds=[], workers=()), **workers)
+    return draw_idle_streams(chooser, environment, program._replace(size=size, keys=LIST_KEYS, connections=1, link=0, reader=0, unread=0, narrow=size > 100))
+
+
+def draw_obstacle(chooser: random.Random, environment: Environment, program: Program) -> Program:
+    """Adds something that lasts, which the other calls must not wait for."""
+    return chooser.choice([with_long_lists(chooser, environment, program), with_backlog(chooser, program), with_slow_streams(chooser, program),
+                           with_small_disk(environment, program), *2 * [with_crowd(chooser, environment, program)]])
 
 
 def draw(seed: int) -> tuple[Environment, Program]:
     chooser = random.Random(seed)
     environment = draw_environment(chooser)
-    return environment, (draw_sustained if chooser.random() < 0.7 else draw_burst)(chooser, environment)
+    program = (draw_sustained if chooser.random() < 0.7 else draw_burst)(chooser, environment)
+    # A documented limit: a physical compaction waits at most 1 s for a lagging watch.
+    if "compact" in program.background and not program.pause and chooser.random() < 0.5:
+        program = program._replace(physical=True)
+    if program.seconds and chooser.random() < 0.6:
+        program = draw_obstacle(chooser, environment, program)
+    if chooser.random() < 0.3:
+        program = draw_idle_streams(chooser, environment, program)
+    # The proxy has no TLS, hides the errors that renew a token, and reads ahead of a slow client.
+    if not (environment.tls or environment.users or program.vanish or program.narrow or program.reader or program.pause) and chooser.random() < 0.5:
+        program = program._replace(proxy=True)
+    return environment, program

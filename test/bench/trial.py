@@ -1,6 +1,8 @@
 """Runs one seed on one server for compare_load.py, which starts this file in namespaces of its own.
 
-    trial.py SERVER TRAFFIC SEED DIRECTORY CUTOFF       writes result.json and the server logs there
+    trial.py SERVER TRAFFIC SEED DIRECTORY CUTOFF IDLE      writes result.json and the server logs there
+
+IDLE is "with" or "without" the idle connections and streams of the seed.
 
 test/bench/trial.py
 """
@@ -51,6 +53,11 @@ def confine(host: Host, group: Group, environment: Environment) -> None:
         meminfo = Path(host.directory, "meminfo")
         meminfo.write_text(re.sub(r"(?m)^(Mem\w+: +)\d+", r"\g<1>%d" % (environment.memory_mib * 1024), Path("/proc/meminfo").read_text()))
         host.wrapper += ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && mount --bind "$0" /proc/meminfo && exec "$@"', str(meminfo)]
+
+
+def limit_disk(host: Host, mib: int) -> None:
+    host.flags += ["--wal-dir", str(Path(host.directory, "wal")), "--quota-backend-bytes", str(mib * MIB // 4)]
+    host.wrapper += ["unshare", "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=%dm,mode=700 none "$0" && exec "$@"' % mib, host.data]
 
 
 class Traffic:
@@ -108,7 +115,7 @@ def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: P
     if program.link:
         limit_link(endpoint, program.link)
     traffic.settings["TTL"] = round(SESSION_TTL + program.pause + 2 * environment.commit_seconds)
-    traffic.settings["RequestTimeout"] += program.pause
+    traffic.settings["RequestTimeout"] += program.pause + 3 * program.backlog
     if program.vanish:
         traffic.vanish()
         traffic.settings.update(ConnectDeadline=REPLACEMENT_DEADLINE)
@@ -116,16 +123,20 @@ def measure(bed: Testbed, traffic: Traffic, environment: Environment, program: P
     traffic.run("run")
 
 
-def main(server: str, client: str, seed: str, directory: str, cutoff: str) -> None:
+def main(server: str, client: str, seed: str, directory: str, cutoff: str, idle: str) -> None:
     environment, program = draw(int(seed))
+    if idle == "without":
+        program = program.without_idle()
     alone.enter()
     with contextlib.ExitStack() as cleanup, Testbed(server, ["--bcrypt-cost=4"], environment.members) as bed:
-        traffic = Traffic(client, {**program._asdict(), "Users": environment.users, "TLS": secure(bed) if environment.tls else None})
+        traffic = Traffic(client, {**program._asdict(), "IdleStreams": program.idle_streams, "Users": environment.users, "TLS": secure(bed) if environment.tls else None})
         groups = [cleanup.enter_context(Group("load")) for _ in bed.hosts if environment.memory_mib]
         for host, group in zip(bed.hosts, groups):
             confine(host, group, environment)
         for host in bed.hosts:
             host.logfile = str(Path(directory, host.name + ".log"))
+            if program.disk_mib:
+                limit_disk(host, program.disk_mib)
         bed.start()
         for group in groups:
             group.limit(environment.memory_mib * MIB)

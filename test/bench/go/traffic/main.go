@@ -14,8 +14,12 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log"
 	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path"
 	"sync"
@@ -32,6 +36,7 @@ import (
 const (
 	fillSize     = 8000 // bytes per value
 	fillWriters  = 50
+	idleOpeners  = 100
 	streamWindow = 64 << 10         // bytes; gRPC's initial window
 	runLimit     = 30 * time.Second // ends a slow run, which is then a finding about time
 )
@@ -47,12 +52,15 @@ var settings struct {
 	RequestTimeout, ConnectDeadline float64
 	Cutoff                          float64 // seconds of requests after which the run ends; 0: none
 	TTL                             int64   // of the sessions; 0: no sessions and no ticks
+	IdleStreams                     int
+	Proxy, Physical                 bool
 
 	// Sustained load, which replaces the rounds unless Seconds is 0.
 	Seconds, Pause, Cancel float64
 	Reader                 float64 // Mbit/s
 	Workers                []int   // for each of Kinds
-	Idle, Unread           int
+	Idle, Unread, Slow     int
+	Dump                   int // bytes
 	Patient, Narrow        bool
 }
 
@@ -190,6 +198,23 @@ func connect(endpoint, user string, isLoaded bool) (*clientv3.Client, error) {
 	return clientv3.New(config)
 }
 
+// startProxy returns the URL of a proxy, which opens another connection only at the server's stream limit.
+func startProxy(endpoint string) string {
+	target, err := url.Parse(endpoint)
+	check(err)
+	listener, err := net.Listen("tcp", settings.Source+":0")
+	check(err)
+	var h2c http.Protocols
+	h2c.SetUnencryptedHTTP2(true)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(settings.Source)}}
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{Protocols: &h2c, DialContext: dialer.DialContext}
+	proxy.FlushInterval, proxy.ErrorLog = -1, log.New(io.Discard, "", 0)
+	server := http.Server{Handler: proxy, Protocols: &h2c, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 1 << 20}}
+	go server.Serve(listener)
+	return "http://" + listener.Addr().String()
+}
+
 func enableAuth(ctx context.Context, c *clientv3.Client) {
 	for _, name := range []string{"root", "app"} {
 		check(errorOf(c.UserAdd(ctx, name, name)))
@@ -221,6 +246,9 @@ func prepare() {
 	}
 	for n := range settings.Keys {
 		check(errorOf(c.Put(ctx, stored(n), value)))
+	}
+	for n := range settings.Dump / bulkSize {
+		check(errorOf(c.Put(ctx, fmt.Sprint(dumpPrefix, n), bulk)))
 	}
 	if settings.Users {
 		enableAuth(ctx, c)
@@ -301,11 +329,26 @@ func openStreams(clients []*clientv3.Client) ([]func(context.Context), bool) {
 	})
 }
 
+func openIdleStreams(c *clientv3.Client) bool {
+	return settings.IdleStreams == 0 || step("idle", idleOpeners, func(worker int) bool {
+		for n := worker; n < settings.IdleStreams; n += idleOpeners {
+			if !attempt(forever, "idle", settings.RequestTimeout, func(ctx context.Context) error { return openIdle(ctx, c, n) }) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 func run(halfway func()) {
+	if settings.Proxy {
+		settings.Endpoint = startProxy(settings.Endpoint)
+	}
 	clients, connected := connectAll()
-	if !connected {
+	if !connected || !openIdleStreams(clients[0]) {
 		return
 	}
+	firstClient = clients[0]
 	observers, opened := openStreams(clients)
 	if !opened {
 		return
@@ -319,6 +362,9 @@ func run(halfway func()) {
 	var group sync.WaitGroup
 	for _, name := range settings.Background {
 		group.Go(func() { administer(load, name, admin) })
+	}
+	if settings.Slow > 0 {
+		group.Go(func() { readSlowly(load, admin) })
 	}
 	for _, observer := range observers {
 		group.Go(func() { observer(load) })

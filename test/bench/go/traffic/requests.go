@@ -16,10 +16,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc"
 )
 
 const (
 	storedPrefix = "/stored/"
+	dumpPrefix   = "/dump/"
+	churnKeys    = 24                     // of bulkSize
+	slowRate     = 20000                  // bytes per second of each slow list
 	leaseTTL     = 600                    // seconds: none expires during a run
 	adminPause   = 200 * time.Millisecond // between compactions, and between backups
 	leaderPause  = 1500 * time.Millisecond
@@ -60,6 +64,9 @@ var kinds = map[string]operation{
 	"list": func(ctx context.Context, c *clientv3.Client, _ int) error {
 		return errorOf(c.Get(ctx, storedPrefix, clientv3.WithPrefix()))
 	},
+	"dump": func(ctx context.Context, c *clientv3.Client, _ int) error {
+		return errorOf(c.Get(ctx, dumpPrefix, clientv3.WithPrefix()))
+	},
 	"sorted": func(ctx context.Context, c *clientv3.Client, _ int) error {
 		return errorOf(c.Get(ctx, storedPrefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend)))
 	},
@@ -88,9 +95,11 @@ var kinds = map[string]operation{
 }
 
 // The administrator repeats these while the program runs.
-var background = map[string]operation{"auth": changeAuth, "compact": compact, "backup": backup, "leader": moveLeader, "bulk": writeBulk}
+var background = map[string]operation{"auth": changeAuth, "compact": compact, "backup": backup, "leader": moveLeader, "bulk": writeBulk,
+	"churn": churn}
 
 var (
+	firstClient *clientv3.Client // has the unread, slow and idle streams
 	sharedLease clientv3.LeaseID
 	storedSince int64      // the revision of the first stored key
 	watches     sync.Map   // the channels of all watches that stay open
@@ -284,6 +293,45 @@ func openUnread(ctx context.Context, c *clientv3.Client, n int) error {
 	return errorOf(openHistory(lasting, c))
 }
 
+// openIdle opens a watch that gets no events on a stream of its own, as the Java client does.
+func openIdle(ctx context.Context, c *clientv3.Client, n int) error {
+	lasting, cancel := context.WithCancel(forever)
+	defer context.AfterFunc(ctx, cancel)()
+	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(lasting)
+	if err != nil {
+		return err
+	}
+	create := &pb.WatchCreateRequest{Key: []byte(key("idle", n))}
+	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+		return err
+	}
+	response, err := stream.Recv()
+	if response.GetCanceled() {
+		err = errors.New(response.CancelReason)
+	}
+	return err
+}
+
+// readSlowly begins lists at different revisions, and reads them steadily until the load ends.
+func readSlowly(load context.Context, admin *clientv3.Client) {
+	for n := 0; n < settings.Slow && load.Err() == nil; n++ {
+		go admin.Put(load, prefix+"slow", "")
+		<-time.After(bulkPause)
+		go func() {
+			stream, err := openList(load, firstClient)
+			for err == nil {
+				var response *pb.RangeStreamResponse
+				response, err = stream.Recv()
+				<-time.After(duration(float64(len(response.GetRangeResponse().GetKvs())*settings.Size) / slowRate))
+			}
+			// A compaction may end a RangeStream.
+			if err != io.EOF && load.Err() == nil && !slices.Contains(settings.Background, "compact") {
+				record("slow", err)
+			}
+		}()
+	}
+}
+
 // None of these changes concerns the program's user.
 func changeAuth(ctx context.Context, c *clientv3.Client, n int) error {
 	name := key("tenant", n/4)
@@ -304,7 +352,32 @@ func compact(ctx context.Context, c *clientv3.Client, _ int) error {
 		return err
 	}
 	<-time.After(adminPause)
+	if settings.Physical {
+		return errorOf(c.Compact(ctx, written.Header.Revision, clientv3.WithCompactPhysical()))
+	}
 	return errorOf(c.Compact(ctx, written.Header.Revision))
+}
+
+// churn replaces some values and compacts them. A download that hangs then keeps the new ones.
+func churn(ctx context.Context, c *clientv3.Client, n int) error {
+	for i := range churnKeys {
+		if err := errorOf(c.Put(ctx, fmt.Sprint(dumpPrefix, i), bulk)); err != nil {
+			return err
+		}
+	}
+	written, err := c.Put(ctx, key("churn", n), "")
+	if err == nil {
+		_, err = c.Compact(ctx, written.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	if err != nil {
+		return err
+	}
+	<-time.After(adminPause / 2)
+	stream, err := firstClient.ActiveConnection().NewStream(forever, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName)
+	if err != nil {
+		return err
+	}
+	return stream.SendMsg(&pb.RangeRequest{Key: []byte(dumpPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(dumpPrefix))})
 }
 
 func moveLeader(ctx context.Context, c *clientv3.Client, n int) error {

@@ -283,6 +283,68 @@ a_disk_that_had_room_makes_all_wait_anew(void **state)
 	end_world(world);
 }
 
+/* Returns a world whose disk has just become full, with so many of its 300 pages in the newest root. */
+static World *
+begin_full_disk(Backend *backend, uint64_t pages_used)
+{
+	World *world = begin_ready_of(UINT64_MAX);
+	ShmRequests *requests = world->shm->requests;
+
+	begin_backend(world, backend);
+	world->level = RUSD_LEVEL;
+	world->pages_free = FRAMES - 300;
+	(void) use_pages(world, pages_used);
+	atomic_store(&requests->data_for_deletions, 10);
+	atomic_store(&requests->data_room, 300);
+	atomic_store(&requests->data_limit, 310);
+	assert_int_equal(verdict_of_put(world, backend, 0), RUSD_AGAIN);
+	return world;
+}
+
+static void
+old_snapshots_give_way_to_new_data(void **state)
+{
+	Backend backend;
+	World *world = begin_full_disk(&backend, 100);
+	ShmRequests *requests = world->shm->requests;
+
+	(void) state;
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GROWS), RUSD_AGAIN);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GOES_ON), RUSD_OK);
+	/* A checkpoint may help without ending a backup. */
+	wait_ticks(world, 20);
+	assert_int_equal(atomic_load(&requests->pages_wanted), 0);
+	wait_ticks(world, 10);
+	assert_int_equal(atomic_load(&requests->pages_wanted), FRAMES - 200);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GROWS), RUSD_AGAIN);
+	world->pages_free = FRAMES - 200;
+	(void) use_pages(world, 100);
+	atomic_store(&requests->data_limit, 0);
+	wait_ticks(world, 2);
+	assert_int_equal(atomic_load(&world->shm->root->full), FULL_NOT);
+	assert_int_equal(verdict_of_put(world, &backend, 0), RUSD_OK);
+	end_world(world);
+}
+
+static void
+new_data_waits_only_while_that_can_help(void **state)
+{
+	Backend backend;
+	World *world = begin_full_disk(&backend, 100);
+
+	(void) state;
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GROWS), RUSD_AGAIN);
+	wait_ticks(world, 51);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GROWS), RUSD_NOSPACE);
+	end_world(world);
+
+	world = begin_full_disk(&backend, 290);
+	assert_int_equal(verdict_of_put(world, &backend, PROPOSAL_GROWS), RUSD_NOSPACE);
+	wait_ticks(world, 30);
+	assert_int_equal(atomic_load(&world->shm->requests->pages_wanted), 0);
+	end_world(world);
+}
+
 /* Revision n is that of second n.  Compactions for room keep a minute. */
 static void
 it_compacts_when_room_is_short(void **state)
@@ -520,6 +582,8 @@ main(void)
 		cmocka_unit_test(writes_wait_for_room_on_the_disk),
 		cmocka_unit_test(deletions_leave_room_for_a_compaction),
 		cmocka_unit_test(a_disk_that_had_room_makes_all_wait_anew),
+		cmocka_unit_test(old_snapshots_give_way_to_new_data),
+		cmocka_unit_test(new_data_waits_only_while_that_can_help),
 		cmocka_unit_test(it_compacts_when_room_is_short),
 		cmocka_unit_test(who_is_away_is_not_full_for_long),
 		cmocka_unit_test(a_writer_has_a_share_of_the_reserve),

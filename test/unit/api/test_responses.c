@@ -3,7 +3,8 @@
  *	  No call waits for ever behind another on its connection: random clients over real HTTP/2.
  *
  * Each test draws the plans of one kind of client.  All plans run under all checks (wire_checks.c),
- * and every response is compared with a model.  SEED is the first seed, and SEEDS their number.
+ * and every response is compared with a model.  A plan with idle connections or streams also runs
+ * without them, and its calls must fare the same.  SEED is the first seed, and SEEDS their number.
  *
  * test/unit/api/test_responses.c
  */
@@ -12,10 +13,14 @@
 #include "../fixtures/wire.h"
 
 #define DEFAULT_SEEDS 10
-#define WORKERS_MAX 512
+#define WORKERS_MAX 2560
 /* The load ends early after this much, which bounds the time of a seed. */
 #define LOAD_BYTES (16 * MIB)
 #define LOAD_CALLS (WIRE_CALLS_MAX / 2)
+/* reference/memory.md promises this many watch streams for each MiB of request memory. */
+#define IDLE_STREAMS_PER_MIB 160
+#define IDLE_STREAMS_MAX 10240
+#define FEW_CALLS 20
 #define DRAIN_TURNS 4000
 #define FOR_EVER (3600 * SECOND)
 
@@ -39,7 +44,10 @@ static const uint32_t value_bytes[REGIONS][2] = {
 typedef enum Role
 {
 	GETS,
-	LISTS, /* with Range, RangeStream or Txn */
+	LISTS,   /* with Range, RangeStream or Txn */
+	DUMPS,   /* lists a whole region */
+	STREAMS, /* the same with RangeStream */
+	PUTS,    /* whose responses are only a header */
 	WRITES,
 	WATCHES,
 	RENEWS,
@@ -55,6 +63,7 @@ typedef struct Worker
 	uint32_t cancels;
 	uint32_t pauses;
 	uint64_t pause_ns; /* at most */
+	uint32_t pace;     /* turns between reads of 1 KiB; 0: it reads all at once */
 	uint32_t rest;     /* turns between calls, at most */
 
 	WireCall *call;
@@ -74,10 +83,25 @@ typedef struct Episode
 	uint64_t end_ns;
 } Episode;
 
+typedef struct Idle
+{
+	uint32_t clients;
+	uint32_t streams; /* on the connection */
+	uint32_t percent; /* of the memory, that the streams of other connections hold */
+} Idle;
+
+/* How the calls of a run have fared. */
+typedef struct Fate
+{
+	uint64_t turns;
+	uint32_t succeeded;
+	uint32_t refused;
+} Fate;
+
 typedef struct Plan
 {
 	uint64_t memory;
-	uint32_t idle_clients; /* they lower the connection's share of the memory */
+	Idle idle;
 	uint64_t tick_ns;
 	uint64_t load_ns;
 	uint64_t rate; /* bytes per turn */
@@ -213,6 +237,15 @@ draw_call(const Worker *worker)
 			if (kind == KIND_TXN)
 				call->ops[call->op_count++] = draw_list(region);
 			return call;
+		case DUMPS:
+		case STREAMS:
+			return call_with(
+				worker->role == DUMPS ? KIND_RANGE : KIND_RANGE_STREAM,
+				(WireOp){.kind = OP_RANGE, .from = first, .to = first_key(region + 1)});
+		case PUTS:
+			call = call_with(KIND_PUT, draw_op(OP_PUT, region, 1));
+			call->ops[0].prev_kv = false;
+			return call;
 		case WRITES:
 			return draw_write(region);
 		case WATCHES:
@@ -282,6 +315,12 @@ continue_call(Worker *worker)
 		begin_pause(worker);
 	if (is_open(worker->inner) || (wire.now_ns < worker->resume_ns && !is_draining))
 		return;
+	if (worker->pace > 0 && !is_draining)
+	{
+		if ((wire.turn + call->id) % worker->pace == 0)
+			client_raise_window(call, KIB);
+		return;
+	}
 	/* Like a client that measures its bandwidth, it widens a window that is used up. */
 	if (call->window <= 0 && worker->window < (int64_t) MIB)
 		worker->window += worker->window / (is_draining ? 1 : 4) + 1;
@@ -293,7 +332,7 @@ static void
 run_worker(Worker *worker)
 {
 	if (!is_open(worker->call) && !is_open(worker->inner) && wire.turn >= worker->next_turn &&
-		!is_draining)
+		!is_draining && wire.streams < wire.streams_max)
 		begin_call(worker);
 	if (is_open(worker->call))
 		continue_call(worker);
@@ -335,7 +374,7 @@ run_turn(void)
 	if (!is_draining)
 		run_others();
 	member_lack_pages(is_under_way(&plan.lacks_pages));
-	member_take_memory(is_under_way(&plan.tight) ? plan.tight_percent : 0);
+	member_take_memory(is_under_way(&plan.tight) ? plan.tight_percent : plan.idle.percent);
 	for (uint32_t i = 0; i < plan.worker_count; i++)
 		run_worker(&plan.workers[i]);
 	client_send_requests();
@@ -371,27 +410,89 @@ drain(void)
 	}
 }
 
+/* They watch a key that does not exist. */
 static void
-run_plan(void)
+open_idle_streams(uint32_t count)
 {
-	uint64_t end_ns = wire.now_ns + plan.load_ns;
+	for (uint32_t turns = 0; count > 0 || !TAILQ_EMPTY(&wire.open); turns++)
+	{
+		wire_expect(turns < DRAIN_TURNS, NULL, "idle streams do not open");
+		for (; count > 0 && wire.streams < wire.streams_max; count--)
+		{
+			WireCall *call = call_with(
+				KIND_WATCH,
+				(WireOp){.kind = OP_RANGE, .from = wire.key_count, .to = wire.key_count + 1});
 
+			call->is_idle = true;
+			client_open(call, wire_call_encode(call));
+			client_raise_window(call, 64 * KIB);
+		}
+		wire.now_ns += plan.tick_ns;
+		client_send_requests();
+		client_raise_window(NULL, MIB);
+		member_serve(MIB);
+		wire_check_turn(plan.tick_ns);
+		member_apply(0);
+	}
+	wire.received = 0;
+}
+
+static Fate
+run_plan(uint64_t seed)
+{
+	uint64_t end_ns;
+	Fate fate;
+
+	wire = (Wire){.seed = seed, .now_ns = 1000 * SECOND, .key_count = first_key(REGIONS)};
 	is_draining = false;
-	wire.key_count = first_key(REGIONS);
 	wire_model_begin();
-	member_begin(plan.memory, plan.idle_clients, ONE_OF(16 * KIB, 64 * KIB));
+	member_begin(plan.memory, plan.idle.clients, ONE_OF(16 * KIB, 64 * KIB));
 	client_begin(plan.stream_window);
 	for (Region region = 0; region < REGIONS; region++)
 		for (uint32_t i = 0; i < plan.keys[region]; i++)
 			member_put(first_key(region) + i, draw_op(OP_PUT, region, 1).length);
-	while (wire.now_ns < end_ns && wire.received < LOAD_BYTES && wire.call_count < LOAD_CALLS)
+	open_idle_streams(plan.idle.streams);
+	end_ns = wire.now_ns + plan.load_ns;
+	while (wire.now_ns < end_ns && wire.received < LOAD_BYTES &&
+		   wire.call_count < plan.idle.streams + LOAD_CALLS)
 		run_turn();
+	fate = (Fate){.turns = wire.turn, .succeeded = wire.succeeded};
 	/* Some clients go away in the middle of everything. */
 	if (happens(800))
 		drain();
+	fate.refused = wire.refused;
 	member_end();
 	client_end();
 	wire_model_end();
+	return fate;
+}
+
+/* Timing changes the later draws, so the two runs are alike but not equal. */
+static void
+run_with_and_without_idle(uint64_t seed)
+{
+	static Plan drawn;
+	uint64_t drawn_state = random_state;
+	Fate with, without;
+
+	drawn = plan;
+	with = run_plan(seed);
+	/* Episodes would come at other times, and outweigh the difference. */
+	if (plan.idle.clients + plan.idle.streams + plan.idle.percent == 0 ||
+		plan.deaf.chance + plan.no_window.chance + plan.lacks_pages.chance + plan.tight.chance > 0)
+		return;
+	plan = drawn;
+	plan.idle = (Idle){0};
+	random_state = drawn_state;
+	without = run_plan(seed);
+	wire_expect(with.refused <= without.refused, NULL,
+				"%u calls are refused next to idle clients, and %u without them", with.refused,
+				without.refused);
+	wire_expect(2 * (with.succeeded + FEW_CALLS) * without.turns >= without.succeeded * with.turns,
+				NULL,
+				"%u calls succeed in %" PRIu64 " turns next to idle clients, and %u in %" PRIu64
+				" without them",
+				with.succeeded, with.turns, without.succeeded, without.turns);
 }
 
 /* ---- plans ---- */
@@ -413,7 +514,6 @@ draw_common_plan(void)
 {
 	plan = (Plan){.tick_ns = 25 * MS, .keys = {32, 16, 16, 12, 0}, .puts = {[TINY] = 500}};
 	plan.memory = ONE_OF(16 * MIB, 32 * MIB, 256 * MIB);
-	plan.idle_clients = (uint32_t) ONE_OF(0, 64, 1000, 1000);
 	plan.rate = ONE_OF(16 * KIB, 64 * KIB, MIB);
 	plan.stream_window = (uint32_t) ONE_OF(0, 1, 4 * KIB, 16 * KIB, 65535);
 	plan.window = (uint32_t) ONE_OF(65535, MIB, 16 * MIB);
@@ -431,6 +531,21 @@ draw_tight_memory(uint32_t chance, uint64_t most_ns)
 	plan.tight_percent = (uint32_t) ONE_OF(65, 65, 80, 97);
 }
 
+/* Streams go up to their documented number, on this connection or on others. */
+static void
+draw_idle(void)
+{
+	uint64_t per_mib = ONE_OF(0, 0, 0, 0, 50, 70, 110, IDLE_STREAMS_PER_MIB);
+
+	plan.idle.clients = (uint32_t) ONE_OF(0, 0, 64, 1000, 1000);
+	if (plan.tight.chance > 0)
+		return;
+	if (plan.memory / MIB * per_mib <= IDLE_STREAMS_MAX && happens(700))
+		plan.idle.streams = (uint32_t) (plan.memory / MIB * per_mib);
+	else
+		plan.idle.percent = (uint32_t) (70 * per_mib / IDLE_STREAMS_PER_MIB);
+}
+
 static void
 for_each_seed(void (*draw_plan)(void))
 {
@@ -439,12 +554,11 @@ for_each_seed(void (*draw_plan)(void))
 
 	for (uint64_t left = count != NULL ? strtoull(count, NULL, 0) : DEFAULT_SEEDS; left > 0; left--)
 	{
-		memset(&wire, 0, sizeof(wire));
-		wire.now_ns = 1000 * SECOND;
-		random_state = wire.seed = seed++;
+		random_state = seed;
 		draw_common_plan();
 		draw_plan();
-		run_plan();
+		draw_idle();
+		run_with_and_without_idle(seed++);
 	}
 }
 
@@ -459,6 +573,48 @@ plan_full_link(void)
 	add_workers(ONE_OF(0, 1, 4), 9, (Worker){.role = GETS, .region = MEDIUM});
 	add_workers(ONE_OF(0, 0, 2), 9, (Worker){.role = LISTS, .region = LARGE, .rest = 100});
 	add_workers(ONE_OF(0, 2), 9, (Worker){.role = WRITES, .region = MEDIUM, .rest = 20});
+}
+
+/* Each list takes seconds on this link, and the other calls a few turns. */
+static void
+plan_long_lists(void)
+{
+	plan.load_ns = 3 * SECOND;
+	plan.memory = 16 * MIB;
+	plan.rate = 64 * KIB;
+	plan.keys[HUGE] = (uint32_t) ONE_OF(2, 6);
+	add_workers(ONE_OF(8, 24), 0, (Worker){.role = ONE_OF(DUMPS, STREAMS), .region = HUGE});
+	add_workers(1, 0, (Worker){.role = GETS, .region = MEDIUM, .rest = 10});
+	add_workers(1, 0, (Worker){.role = GETS, .region = LARGE, .rest = 10});
+	add_workers(1, 0, (Worker){.role = WRITES, .region = ONE_OF(MEDIUM, LARGE), .rest = 10});
+}
+
+static void
+plan_bursts(void)
+{
+	plan.load_ns = SECOND;
+	plan.memory = ONE_OF(32 * MIB, 64 * MIB);
+	plan.rate = ONE_OF(64 * KIB, MIB);
+	plan.stream_window = 65535;
+	plan.commit_turns = 4;
+	if (happens(700))
+		add_workers(ONE_OF(500, 2000), 0, (Worker){.role = PUTS, .region = TINY});
+	else
+		add_workers(2500, 0, (Worker){.role = GETS, .region = SHORT});
+}
+
+/* They are never unread for long, so none may be ended.  Each has a root of its own. */
+static void
+plan_slow_streams(void)
+{
+	plan.load_ns = 9 * SECOND;
+	plan.memory = 256 * MIB;
+	plan.rate = MIB;
+	plan.stream_window = 4 * KIB;
+	plan.keys[LARGE] = 2;
+	plan.puts[TINY] = 1000;
+	add_workers(ONE_OF(200, 260, 300), 1, (Worker){.role = STREAMS, .region = LARGE, .pace = 20});
+	add_workers(1, 0, (Worker){.role = ONE_OF(GETS, DUMPS, WRITES), .region = LARGE, .rest = 20});
 }
 
 static void
@@ -553,6 +709,27 @@ a_full_link_starves_no_call(void **state)
 }
 
 static void
+long_lists_hold_up_no_shorter_call(void **state)
+{
+	(void) state;
+	for_each_seed(plan_long_lists);
+}
+
+static void
+bursts_are_served_at_once(void **state)
+{
+	(void) state;
+	for_each_seed(plan_bursts);
+}
+
+static void
+slow_streams_hold_up_no_other(void **state)
+{
+	(void) state;
+	for_each_seed(plan_slow_streams);
+}
+
+static void
 calls_inside_streams_finish(void **state)
 {
 	(void) state;
@@ -585,6 +762,9 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_full_link_starves_no_call),
+		cmocka_unit_test(long_lists_hold_up_no_shorter_call),
+		cmocka_unit_test(bursts_are_served_at_once),
+		cmocka_unit_test(slow_streams_hold_up_no_other),
 		cmocka_unit_test(calls_inside_streams_finish),
 		cmocka_unit_test(unread_streams_hold_up_no_other),
 		cmocka_unit_test(a_paused_writer_gets_its_responses),

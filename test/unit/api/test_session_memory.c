@@ -131,12 +131,12 @@ one_may_not_take_all(void **state)
 
 	(void) state;
 	assert_true(take(&one, MEMORY_FREE));
-	assert_true(take(&one, 40 * MIB));
+	assert_true(take(&one, 56 * MIB));
 	assert_false(take(&one, 1));
 	assert_int_equal(one.refused, 1);
 	give(&one, 1000);
 	assert_true(take(&one, 1000));
-	give(&one, 40 * MIB);
+	give(&one, 56 * MIB);
 }
 
 /* Returns how much all have claimed when this backend's new work is first refused. */
@@ -157,9 +157,10 @@ long_lived_calls_are_refused_first(void **state)
 
 	(void) state;
 	atomic_store(&claims[same.slot].source, one.slot);
-	assert_int_equal(fill_with(&one, NEW_LONG_LIVED), 32);
-	assert_int_equal(fill_with(&one, NEW_KEEPALIVE), 35);
-	assert_int_equal(fill_with(&one, NEW_CALL), 37);
+	assert_int_equal(fill_with(&one, NEW_LONG_LIVED), 44);
+	assert_int_equal(fill_with(&one, NEW_KEEPALIVE), 54);
+	assert_int_equal(fill_with(&one, NEW_CALL), 55);
+	give(&one, 8 * MIB);
 	assert_int_equal(fill_with(&same, NEW_LONG_LIVED), 52);
 	assert_int_equal(fill_with(&same, NEW_KEEPALIVE), 54);
 	assert_int_equal(fill_with(&same, NEW_CALL), 55);
@@ -188,7 +189,7 @@ one_source_leaves_an_eighth(void **state)
 	assert_false(take(&other, 1));
 }
 
-/* What keeps a connection alive may take an eighth more, of its own limit and of that for all. */
+/* What keeps a connection alive may take 1/8 more than all memory, and one connection half of that. */
 static void
 requests_leave_the_reserve(void **state)
 {
@@ -196,16 +197,16 @@ requests_leave_the_reserve(void **state)
 	MemoryBudget *reserve = &one.reserve;
 
 	(void) state;
-	assert_true(take(&one, MEMORY_FREE) && take(&one, 40 * MIB));
+	assert_true(take(&one, MEMORY_FREE) && take(&one, 56 * MIB));
 	assert_false(take(&one, 1));
-	assert_true(reserve->take(reserve, 5 * MIB));
+	assert_true(reserve->take(reserve, 4 * MIB));
 	assert_int_equal(session_memory_left(&one), 0);
 	assert_false(reserve->take(reserve, 1));
-	reserve->give(reserve, 5 * MIB - 1);
+	reserve->give(reserve, 4 * MIB - 1);
 	assert_false(take(&one, 1));
 	reserve->give(reserve, 1);
-	assert_int_equal(session_memory_left(&one), 5 * MIB);
-	give(&one, MEMORY_FREE + 40 * MIB);
+	assert_int_equal(session_memory_left(&one), 4 * MIB);
+	give(&one, MEMORY_FREE + 56 * MIB);
 	atomic_store(&claims[PROC_ESSENTIAL_COUNT].memory_taken, 0);
 
 	assert_true(take(&large, MEMORY_FREE) && take(&large, 8 * MIB));
@@ -265,8 +266,8 @@ nonsense_hurts_little(void **state)
 	atomic_store(&claims[PROC_ESSENTIAL_COUNT + 1].memory_taken, UINT64_MAX / 2);
 	for (int i = 0; i < MARK_WORDS; i++)
 		atomic_store(&claimers[i], UINT64_MAX);
-	assert_true(take(&one, 15 * MIB));
-	give(&one, 15 * MIB);
+	assert_true(take(&one, 4 * MIB));
+	give(&one, 4 * MIB);
 }
 
 /*
@@ -408,25 +409,31 @@ waiting_for_held_memory_ends(void **state)
 	SessionMemory one = backend(0, 64 * MIB, MIB);
 
 	(void) state;
-	assert_true(take(&one, 39 * MIB));
+	assert_true(take(&one, 55 * MIB));
 	assert_false(reserve(&one, 0, 3 * MIB));
 	now_ns += MEMORY_WAIT_NS;
 	assert_true(reserve(&one, 0, 3 * MIB));
 }
 
-/* A burst's waiting streams make a connection tight.  Its writes must still be read. */
+/* [session-16] */
 static void
-tight_memory_is_not_yet_scarce(void **state)
+only_waiting_calls_pause_input(void **state)
 {
-	SessionMemory memory;
+	SessionMemory idle = backend(0, 64 * MIB, MIB), one = backend(1, 64 * MIB, MIB);
+	SessionMemory other = backend(2, 64 * MIB, MIB);
+	uint32_t fitting;
 
 	(void) state;
-	session_memory_init(&memory, &shm, PROC_ESSENTIAL_COUNT, 64 * MIB, 0);
-	assert_true(memory.budget.take(&memory.budget, 12 * MIB));
-	(void) session_memory_before_read(&memory);
-	assert_true(memory.gate.is_tight && !session_memory_is_scarce(&memory));
-	assert_true(memory.budget.take(&memory.budget, 2 * MIB));
-	assert_true(session_memory_is_scarce(&memory));
+	assert_true(take(&idle, 44 * MIB) && take(&one, MIB) && take(&other, MIB));
+	assert_false(session_memory_pauses_input(&one, 2000));
+	assert_true(one.gate.is_tight);
+	fitting = (uint32_t) (one.gate.spare / (NET_SMALL_CALL_BYTES / 2));
+	assert_false(session_memory_pauses_input(&one, fitting - 1));
+	/* The waiting calls of all connections count, but a few are always read. */
+	assert_true(session_memory_pauses_input(&other, 100));
+	assert_false(session_memory_pauses_input(&other, 7));
+	assert_false(session_memory_pauses_input(&one, 0));
+	assert_false(session_memory_pauses_input(&other, 100));
 }
 
 static void
@@ -436,8 +443,10 @@ idle_connections_notice_tight_memory(void **state)
 
 	(void) state;
 	assert_true(take(&busy, 6 * MIB));
+	assert_in_range(session_memory_before_read(&idle), 8192, 16384);
+	assert_true(take(&busy, 2 * MIB));
 	assert_int_equal(session_memory_before_read(&idle), 1024);
-	give(&busy, 6 * MIB);
+	give(&busy, 8 * MIB);
 	assert_true(session_memory_before_read(&idle) >= 65536);
 	assert_false(idle.gate.is_tight);
 }
@@ -480,7 +489,7 @@ main(void)
 		TEST(sums_skip_idle_connections),
 		TEST(stopped_backends_do_not_block_the_queue),
 		TEST(waiting_for_held_memory_ends),
-		TEST(tight_memory_is_not_yet_scarce),
+		TEST(only_waiting_calls_pause_input),
 		TEST(idle_connections_notice_tight_memory),
 		TEST(claims_at_once_keep_to_the_limit),
 	};

@@ -67,6 +67,7 @@ json_deliver(void *asker, const Answer *answer)
 	uint8_t text[JSON_SMALL_TEXT];
 	JsonWriter writer;
 	size_t got;
+	Status status;
 
 	/* False, because the call must live until net reports NET_HTTP_CLOSED. */
 	if (answer->kind == ANSWER_FAILURE)
@@ -91,7 +92,8 @@ json_deliver(void *asker, const Answer *answer)
 	}
 	if (answer->kind != ANSWER_BYTES)
 		answer->source->close(answer->source);
-	json_fail(own, status_grpc_code(RUSD_MEMORY_EXCEEDED), status_text(RUSD_MEMORY_EXCEEDED));
+	status = call_error(((const JsonCall *) asker)->call, RUSD_MEMORY_EXCEEDED);
+	json_fail(own, status_grpc_code(status), status_text(status));
 	return false;
 }
 

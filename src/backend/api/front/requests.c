@@ -124,6 +124,27 @@ request_next_arena(RpcCall *call)
 
 /* ==== calls by gRPC ==== */
 
+/* A short response to a write costs little more than the error that would replace it. */
+static void
+grpc_reply_bytes(NetCall *net, const Answer *answer)
+{
+	const RpcCall *call = net->user;
+	uint8_t *copy = arena_alloc(&net->arena, answer->length);
+
+	if (unlikely(copy == NULL) && call->is_applied && answer->length <= SHORT_RESPONSE)
+		copy = arena_alloc_reserved(&net->arena, answer->length);
+	if (unlikely(copy == NULL))
+	{
+		Status status = call_error(call, RUSD_MEMORY_EXCEEDED);
+
+		net_call_fail(net, status_grpc_code(status), status_text(status));
+		return;
+	}
+	if (answer->length > 0)
+		memcpy(copy, answer->data, answer->length);
+	net_call_reply_arena(net, copy, answer->length);
+}
+
 static bool
 grpc_deliver(void *asker, const Answer *answer)
 {
@@ -132,7 +153,7 @@ grpc_deliver(void *asker, const Answer *answer)
 	switch (answer->kind)
 	{
 		case ANSWER_BYTES:
-			net_call_reply_bytes(net, answer->data, answer->length);
+			grpc_reply_bytes(net, answer);
 			break;
 		case ANSWER_SOURCE:
 			net_call_reply(net, answer->length, answer->source);

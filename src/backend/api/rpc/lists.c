@@ -113,7 +113,7 @@ list_create(RpcCall *call, SharedSnapshot *shared, size_t size, CallStep add_nex
 	ListAnswer *list;
 
 	Assert(size >= sizeof(*list) && call->kept == NULL);
-	call->waits_for_others = call->keeps && !snapshot_may_keep(call->rpc, shared);
+	call->waits_for_others = call->keeps && !snapshot_may_keep(call, shared);
 	if (call->waits_for_others)
 		return RUSD_AGAIN;
 	list = arena_zalloc(&call->arena, size);

@@ -1,6 +1,6 @@
 /*
  * responses.c
- *	  The queue that produces a connection's responses, and the holds of its writes.
+ *	  The lanes that produce a connection's responses, and the holds of its writes.
  *
  * A response holds memory until the client's window admits it, and costs far more than its waiting
  * request.  So a connection produces responses only as fast as it sends them [rpc-30].
@@ -14,86 +14,117 @@
 #include "base/ipc/root.h"
 #include "base/port/fault.h"
 
-/* ==== the queue ==== */
+/* ==== lanes ==== */
 
-/* Each sum of unsent responses may take this fraction of --backend-memory at most. */
-#define UNSENT_DIVISOR 32
-/* While memory is tight, the limit is divided by this. */
-#define UNSENT_TIGHT_DIVISOR 8
-/* Shorter responses may overtake the queue.  They have a sum of their own, so it still moves. */
-#define SHORT_RESPONSE 4096
+/*
+ * The connections that have claims share this fraction of the spare memory for a lane's moving
+ * responses.  It is small, because the first of them do not know how many will follow.
+ */
+#define MOVING_DIVISOR 16
+#define SIZE_FACTOR 8
+
+static uint64_t
+spare_memory(const Rpc *rpc)
+{
+	return rpc->gate != NULL ? rpc->gate->spare : rpc->shm->layout.backend_memory / 2;
+}
 
 static bool
-memory_is_tight(const Rpc *rpc)
+is_at_limit(const Rpc *rpc, const Lane *lane)
 {
-	return atomic_load_explicit(rpc->shm->memory_is_tight, memory_order_relaxed) != 0 ||
-		   (rpc->gate != NULL && rpc->gate->is_tight);
+	uint64_t rivals = rpc->gate != NULL ? Max(rpc->gate->rivals, 1) : 1;
+
+	return unlikely(lane->moving >= READ_MEMORY) &&
+		   lane->moving >= spare_memory(rpc) / MOVING_DIVISOR / rivals;
 }
 
 static uint64_t
-unsent_limit(const Rpc *rpc)
+lane_opens_ns(const Rpc *rpc, const Lane *lane)
 {
-	uint64_t limit = rpc->shm->layout.backend_memory / UNSENT_DIVISOR;
-
-	/* The window is an equal share, so that the limits of many connections still fit together. */
-	if (rpc->gate != NULL)
-		limit = Min(limit, rpc->gate->window);
-	return Max(memory_is_tight(rpc) ? limit / UNSENT_TIGHT_DIVISOR : limit, READ_MEMORY);
-}
-
-static bool
-is_at_limit(const Rpc *rpc, UnsentKind kind)
-{
-	return rpc->unsent_bytes[kind] >= unsent_limit(rpc);
+	if (FAULT(overtaking_stops_queue) && is_at_limit(rpc, &rpc->lanes[LANE_SHORT]))
+		return UINT64_MAX;
+	return is_at_limit(rpc, lane) ? UINT64_MAX : lane->retry_ns;
 }
 
 uint64_t
-responses_due(const Rpc *rpc)
+responses_due(const Rpc *rpc, const Lane *lane)
 {
-	if (FAULT(overtaking_stops_queue) && is_at_limit(rpc, UNSENT_OVERTAKING))
-		return UINT64_MAX;
-	return is_at_limit(rpc, UNSENT_IN_ORDER) ? UINT64_MAX : rpc->memory_retry_ns;
+	return lane->waiting.first != NULL ? lane_opens_ns(rpc, lane) : UINT64_MAX;
+}
+
+bool
+responses_wait_for_client(const Rpc *rpc)
+{
+	for (int i = 0; i < LANE_SHORT; i++)
+		if (is_at_limit(rpc, &rpc->lanes[i]))
+			return true;
+	return false;
 }
 
 static bool
 is_next(const RpcCall *call)
 {
 	const Rpc *rpc = call->rpc;
+	const Lane *lane = &rpc->lanes[call->lane];
 
-	return (rpc->lists[LIST_MEMORY].first == NULL || call->has_queued) &&
-		   responses_due(rpc) <= rpc->now_ns;
+	return (lane->waiting.first == NULL || call->has_queued) &&
+		   lane_opens_ns(rpc, lane) <= rpc->now_ns;
+}
+
+bool
+response_choose_lane(RpcCall *call, uint64_t length)
+{
+	uint8_t lane = 0;
+
+	for (uint64_t most = SMALL_ANSWER; length > most && lane < SIZE_CLASSES - 1;
+		 most *= SIZE_FACTOR)
+		lane++;
+	if (FAULT(sizes_share_lane))
+		lane = 0;
+	if (call->on_reply != NULL && !FAULT(writes_share_lane))
+		lane += LANE_WRITES;
+	if (lane == call->lane)
+		return false;
+	Assert(call->unsent_bytes == 0 && call->list != LIST_MEMORY);
+	call->lane = lane;
+	call->has_queued = false;
+	call->waits_ns = 0;
+	return true;
 }
 
 bool
 response_admit(RpcCall *call, uint64_t bytes)
 {
 	const Rpc *rpc = call->rpc;
+	const Lane *lane = &rpc->lanes[call->lane];
 
 	/* Inner calls and HTTP pages have short results. */
 	if (call->method == NULL)
 		return true;
 	Assert(call->unsent_bytes == 0);
-	call->is_in_order = bytes > SHORT_RESPONSE || is_at_limit(rpc, UNSENT_OVERTAKING);
+	call->is_in_order = bytes > SHORT_RESPONSE || is_at_limit(rpc, &rpc->lanes[LANE_SHORT]);
 	if (likely(!call->is_in_order))
 		return true;
 	if (!is_next(call))
 		return false;
 	/* Unread responses must leave memory for new calls. */
-	if (unlikely(is_at_limit(rpc, UNSENT_BLOCKED)) && memory_is_tight(rpc))
+	if (unlikely(lane->blocked >= READ_MEMORY) &&
+		(lane->blocked >= spare_memory(rpc) ||
+		 (FAULT(idle_memory_stops_lane) && rpc->gate->is_tight)))
 		return false;
 	/* A response that net cannot copy fails for good. */
-	return likely(rpc->unsent_bytes[UNSENT_IN_ORDER] == 0 && !memory_is_tight(rpc)) ||
-		   budget_has_space(rpc->budget, bytes);
+	return likely(spare_memory(rpc) >= bytes) || budget_has_space(rpc->budget, bytes);
 }
 
 Status
 response_wait(RpcCall *call)
 {
 	Rpc *rpc = call->rpc;
+	Lane *lane = &rpc->lanes[call->lane];
 
 	if (call->method == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	Assert(call->kept == NULL && call->unsent_bytes == 0);
+	Assert((call->kept == NULL || call->on_reply != NULL) && call->unsent_bytes == 0);
 	if (call->waits_ns == 0)
 	{
 		call->waits_ns = rpc->now_ns;
@@ -102,10 +133,9 @@ response_wait(RpcCall *call)
 	/* It was this call's turn, so memory is short.  Other connections signal nothing. */
 	if (is_next(call))
 	{
-		if (rpc->unsent_bytes[UNSENT_IN_ORDER] == 0 &&
-			rpc->now_ns >= Max(call->waits_ns, rpc->memory_progress_ns) + STALL_NS)
+		if (lane->moving == 0 && rpc->now_ns >= Max(call->waits_ns, lane->progress_ns) + STALL_NS)
 			return RUSD_MEMORY_EXCEEDED;
-		rpc->memory_retry_ns = rpc->now_ns + RETRY_NS;
+		lane->retry_ns = rpc->now_ns + RETRY_NS;
 	}
 	/* T_req is for what other members must do, and the call needs nothing more from them. */
 	call->bounded = false;
@@ -113,16 +143,24 @@ response_wait(RpcCall *call)
 	return RUSD_AGAIN;
 }
 
+Status
+response_keep(RpcCall *call, SharedSnapshot *shared, uint64_t length)
+{
+	if (call->kept == NULL && response_choose_lane(call, length) &&
+		!response_admit(call, READ_MEMORY))
+		return response_wait(call);
+	return snapshot_keep(call, shared);
+}
+
 void
 response_count(RpcCall *call, uint64_t bytes)
 {
-	Rpc *rpc = call->rpc;
-	UnsentKind kind = call->is_in_order ? UNSENT_IN_ORDER : UNSENT_OVERTAKING;
+	Lane *lane = &call->rpc->lanes[call->is_in_order ? call->lane : LANE_SHORT];
 
 	bytes = Min(bytes, SMALL_ANSWER);
-	rpc->unsent_bytes[call->blocked_ns != 0 ? UNSENT_BLOCKED : kind] += bytes - call->unsent_bytes;
+	*(call->blocked_ns != 0 ? &lane->blocked : &lane->moving) += bytes - call->unsent_bytes;
 	if (bytes < call->unsent_bytes)
-		rpc->memory_retry_ns = 0;
+		lane->retry_ns = 0;
 	call->unsent_bytes = (uint32_t) bytes;
 }
 
@@ -148,7 +186,7 @@ response_is_ready(RpcCall *call)
 						 : is_read                    ? READER_BYTES
 													  : 0);
 	if (unlikely(call->has_queued) && call->is_in_order && answer->kind != ANSWER_FAILURE)
-		call->rpc->memory_progress_ns = call->rpc->now_ns;
+		call->rpc->lanes[call->lane].progress_ns = call->rpc->now_ns;
 	response_unhold(call);
 }
 

@@ -748,6 +748,7 @@ answer_header(RpcCall *call, Etcdserverpb__ResponseHeader *header)
 	V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
 
 	response.header = header;
+	call->is_applied = true;
 	return call_answer_message(call, &response.base);
 }
 
@@ -769,7 +770,7 @@ election_first_in_queue(RpcCall *call)
 	response.header = &header;
 	response.leader = &leader;
 	status = call_answer_message(call, &response.base);
-	place->is_kept = status == RUSD_OK;
+	call->is_applied = place->is_kept = status == RUSD_OK;
 	return status;
 }
 
@@ -888,7 +889,7 @@ lock_answer(RpcCall *call, int64_t revision)
 	response.header = &header;
 	response.key = field_of(place->own.key);
 	status = call_answer_message(call, &response.base);
-	place->is_kept = status == RUSD_OK;
+	call->is_applied = place->is_kept = status == RUSD_OK;
 	return status;
 }
 

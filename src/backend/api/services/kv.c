@@ -192,7 +192,7 @@ answer_keys(RpcCall *call)
 	answer->parts[0].bytes = found->bytes;
 	answer->parts[1].literal = tail;
 	if (length > SMALL_ANSWER)
-		status = snapshot_keep(call, answer->range.measuring.shared);
+		status = response_keep(call, answer->range.measuring.shared, length);
 	if (status == RUSD_OK && call->kept != NULL)
 		status = answer_send(call, &call->kept->snapshot, answer->parts, 2, length, open);
 	else if (status == RUSD_OK)
@@ -471,7 +471,7 @@ answer_stream(RpcCall *call)
 	stream->spared = read_ahead_of_etcd(found->bytes, found->more ? request->limit : found->count);
 	length = stream->left + stream->tail_length;
 	if (length > SMALL_ANSWER)
-		status = snapshot_keep(call, stream->range.measuring.shared);
+		status = response_keep(call, stream->range.measuring.shared, length);
 	if (status == RUSD_OK && call->kept != NULL)
 	{
 		read_by_turns(call, open);

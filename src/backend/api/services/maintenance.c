@@ -932,7 +932,7 @@ snapshot_stream_begin(RpcCall *call)
 		.pull = snapshot_stream_pull, .close = snapshot_stream_close, .next = snapshot_stream_next};
 	call->on_gone = measuring_gone;
 	call->bounded = false;
-	call->kept = snapshot_reference(shared);
+	snapshot_take(call, shared);
 	stream->digest = digest_begin();
 	status = make_suffix(stream, &shared->snapshot, is_unconfirmed);
 	if (status == RUSD_OK)

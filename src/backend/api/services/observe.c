@@ -91,7 +91,7 @@ queue_read(RpcCall *call, Measuring *search, SharedSnapshot *shared, const Range
 	/* The search starts over if the store has cancelled its snapshot. */
 	if (call->kept == NULL)
 		finish_range(call->rpc, &search->open);
-	if (call->keeps && call->kept == NULL && !snapshot_may_keep(call->rpc, shared))
+	if (call->keeps && call->kept == NULL && !snapshot_may_keep(call, shared))
 		return RUSD_AGAIN;
 	call->keeps = false;
 	search->left = KEYS_PER_SLICE;

@@ -467,7 +467,7 @@ measure_and_answer_txn(RpcCall *call)
 		return RUSD_OK;
 	}
 	if (status == RUSD_OK && maker->length > SMALL_ANSWER)
-		status = snapshot_keep(call, read->measuring.shared);
+		status = response_keep(call, read->measuring.shared, maker->length);
 	if (status != RUSD_OK)
 		return measure_end(call, status);
 	count_nodes(&read->walk);

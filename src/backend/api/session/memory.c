@@ -12,13 +12,15 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/port/fault.h"
 
 /* The backends of one source leave this fraction of the memory to others. */
 #define HEADROOM_DIVISOR 8
-/* A connection's share is 25% of the memory, or 50% up to this size. */
+/* A connection's share for a burst is 25% of the memory, or 50% up to this size. */
 #define SHARE_MIN (16 * 1024 * 1024)
-/* The same for its long-lived streams.  This holds well over 5,000 watch streams. */
-#define STREAM_SHARE_MIN (32 * 1024 * 1024)
+/* A connection with fewer calls that wait for the cluster is always read. */
+#define WAITING_CALLS_MIN 8
+#define WAITING_CALL_BYTES (NET_SMALL_CALL_BYTES / 2) /* it has no response yet */
 #define READ_MIN 1024
 /* A stream can begin with 20 bytes, and needs 2 kB until it is refused. */
 #define MEMORY_PER_BYTE 128
@@ -41,10 +43,20 @@ typedef struct Limits
 typedef struct Demand
 {
 	uint64_t taken;
+	uint64_t waiting;
 	uint64_t reserved; /* includes the requests that are queued before this connection's */
 	uint32_t first;    /* slot of the oldest other waiter, or 0 */
 	uint64_t first_ns;
 } Demand;
+
+/*
+ * [session-14] New work leaves these fractions of the memory free, below each limit.  Calls leave
+ * some too, or waiting requests could hold all the memory that their responses need.
+ */
+static const uint8_t free_divisors[] = {
+	[NEW_CALL] = 64, [NEW_KEEPALIVE] = 32, [NEW_LONG_LIVED] = 16};
+/* A connection's long-lived calls leave this fraction of its limit to its other calls. */
+#define CALLS_DIVISOR 5
 
 static uint64_t
 lent_to_slots(const Shm *shm)
@@ -66,7 +78,7 @@ source_limit(const SessionMemory *memory)
 {
 	uint64_t limit = total_limit(memory);
 
-	return Max(limit - limit / HEADROOM_DIVISOR, memory->own_limit);
+	return Max(limit - limit / HEADROOM_DIVISOR, memory->least);
 }
 
 /* Idle connections have no bit, so they cost a sum nothing.  Set it before the fence there. */
@@ -102,10 +114,11 @@ demand_add(Demand *demand, const SessionMemory *memory, uint32_t slot, bool is_q
 		   uint64_t now_ns)
 {
 	const SlotClaim *other = &memory->shm->claims[slot];
-	uint64_t claim_max = memory->own_limit + MEMORY_RESERVE(memory->own_limit);
+	uint64_t claim_max = session_memory_most(memory);
 	uint64_t taken = LOAD(other->memory_taken), reserved, wanted, since_ns;
 
 	demand->taken += Min(taken, claim_max);
+	demand->waiting += Min(LOAD(other->waiting), claim_max);
 	if (likely(LOAD(other->expires_ns) <= now_ns))
 		return;
 	reserved = LOAD(other->reserved);
@@ -120,18 +133,32 @@ demand_add(Demand *demand, const SessionMemory *memory, uint32_t slot, bool is_q
 	}
 }
 
-static bool
-is_mostly_taken(uint64_t taken, uint64_t limit)
-{
-	return taken > limit / 8 * 5;
-}
-
 static uint64_t
 left_by_others(const SessionMemory *memory, const Demand *demand, uint64_t limit)
 {
 	uint64_t own = LOAD(memory->shm->claims[memory->slot].memory_taken);
 
 	return limit - Min(limit, demand->taken - Min(demand->taken, own));
+}
+
+static uint64_t
+limit_for(const SessionMemory *memory, NewWork work)
+{
+	uint64_t left = memory->left_by_others;
+
+	return left - Min(left, memory->limit / free_divisors[work]);
+}
+
+/*
+ * [session-16] Queues are limited by what is left, so it does not matter what holds the rest.  They
+ * stop short of the memory that keep-alives and new calls need.
+ */
+static void
+note_spare(SessionMemory *memory)
+{
+	uint64_t most = limit_for(memory, NEW_KEEPALIVE);
+
+	memory->gate.spare = most - Min(most, memory->claimed);
 }
 
 /*
@@ -146,17 +173,21 @@ sum_claims(SessionMemory *memory, uint64_t now_ns, Demand *of_source, Demand *of
 	bool is_tight;
 
 	*of_source = *of_all = (Demand){0};
+	memory->gate.rivals = 0;
 	atomic_thread_fence(memory_order_seq_cst);
 	for (uint32_t slot = session_memory_next_claimer(shm, 0); slot < MAX_SLOTS;
 		 slot = session_memory_next_claimer(shm, slot + 1))
 	{
+		memory->gate.rivals++;
 		demand_add(of_all, memory, slot, LOAD(shm->claims[slot].is_eligible) != 0, now_ns);
 		if (LOAD(shm->claims[slot].source) == source)
 			demand_add(of_source, memory, slot, true, now_ns);
 	}
 	memory->left_by_others = Min(left_by_others(memory, of_source, source_limit(memory)),
 								 left_by_others(memory, of_all, total_limit(memory)));
-	is_tight = is_mostly_taken(of_all->taken, total_limit(memory));
+	memory->waiting = of_all->waiting;
+	note_spare(memory);
+	is_tight = memory->gate.is_tight = of_all->taken > total_limit(memory) / 8 * 5;
 	if (LOAD(*shm->memory_is_tight) != is_tight)
 		STORE(*shm->memory_is_tight, is_tight);
 }
@@ -177,7 +208,7 @@ claim(SessionMemory *memory, uint64_t total, const Limits *limits)
 		return false;
 	}
 	memory->claimed = total;
-	memory->gate.is_tight |= is_mostly_taken(total, memory->share);
+	note_spare(memory);
 	return true;
 }
 
@@ -248,30 +279,21 @@ memory_give(MemoryBudget *budget, size_t bytes)
 	{
 		memory->claimed = needed;
 		show_claim(memory, needed);
+		note_spare(memory);
 	}
 }
-
-/*
- * [session-14] New work leaves these fractions of the connection's limit and of all memory free.
- * Calls leave some too, or waiting requests could hold all the memory that their responses need.
- */
-static const struct
-{
-	uint8_t own_divisor;
-	uint8_t shared_divisor;
-} headroom[] = {[NEW_CALL] = {16, 64}, [NEW_KEEPALIVE] = {8, 32}, [NEW_LONG_LIVED] = {5, 16}};
 
 static bool
 memory_refuses_new(MemoryBudget *budget, NewWork work)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
-	bool refuses = memory->used >
-				   MEMORY_FREE + memory->own_limit - memory->own_limit / headroom[work].own_divisor;
+	uint64_t for_calls = memory->own_limit / (FAULT(streams_have_own_share) ? 2 : CALLS_DIVISOR);
+	bool refuses =
+		work == NEW_LONG_LIVED && memory->used > MEMORY_FREE + memory->own_limit - for_calls;
 
 	/* Without a claim, a connection takes nothing from others. */
 	if (unlikely(LOAD(*memory->shm->memory_is_tight) != 0) && memory->claimed > 0)
-		refuses |= memory->claimed + memory->limit / headroom[work].shared_divisor >
-				   memory->left_by_others;
+		refuses |= memory->claimed > limit_for(memory, work);
 	memory->refused += refuses;
 	return refuses;
 }
@@ -286,7 +308,7 @@ static bool
 memory_take_reserve(MemoryBudget *budget, size_t bytes)
 {
 	SessionMemory *memory = memory_of_reserve(budget);
-	Limits limits = {.own = memory->own_limit + MEMORY_RESERVE(memory->own_limit),
+	Limits limits = {.own = session_memory_most(memory),
 					 .of_source = UINT64_MAX,
 					 .of_all = total_limit(memory) + MEMORY_RESERVE(memory->limit)};
 
@@ -368,31 +390,45 @@ memory_reserve(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
 	return is_granted;
 }
 
+/* Freeing memory does not clear the hint.  Until it is set, every queue has plenty to spare. */
+void
+session_memory_refresh(SessionMemory *memory)
+{
+	if (unlikely(memory->gate.is_tight || LOAD(*memory->shm->memory_is_tight) != 0))
+		sum_claims(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
+}
+
 uint64_t
 session_memory_before_read(SessionMemory *memory)
 {
-	const Shm *shm = memory->shm;
 	NetGate *gate = &memory->gate;
-	uint32_t live = LOAD(shm->requests->slots_live);
+	uint32_t live = LOAD(memory->shm->requests->slots_live);
 	uint64_t bytes;
 
-	/* Freeing memory does not clear the hint. */
-	if (unlikely(LOAD(*shm->memory_is_tight) != 0))
-		sum_claims(memory, UINT64_MAX, &(Demand){0}, &(Demand){0});
-	gate->is_tight =
-		LOAD(*shm->memory_is_tight) != 0 || is_mostly_taken(memory->claimed, memory->share);
+	session_memory_refresh(memory);
 	gate->window = Max(memory->limit / 4 / Max(live, 1), NET_WINDOW_MIN);
 
 	/* One read must not start more calls than there is memory for, if only to reject them. */
-	bytes = (gate->is_tight ? 0 : gate->window / 4) + memory->reserved;
-	return Max(Min(bytes, session_memory_left(memory) / MEMORY_PER_BYTE), READ_MIN);
+	bytes = gate->window / 4;
+	if (gate->is_tight)
+		bytes = Min(bytes, gate->spare / Max(gate->rivals, 1) / MEMORY_PER_BYTE);
+	return Max(Min(bytes + memory->reserved, session_memory_left(memory) / MEMORY_PER_BYTE),
+			   READ_MIN);
 }
 
-/* Streams whose requests are still unread may take most of a connection's share. */
+/* Stream windows cannot hold back a flood of small writes, so TCP does. */
 bool
-session_memory_is_scarce(const SessionMemory *memory)
+session_memory_pauses_input(SessionMemory *memory, uint32_t calls)
 {
-	return LOAD(*memory->shm->memory_is_tight) != 0 || memory->claimed > memory->share / 16 * 13;
+	_Atomic uint64_t *waiting = &memory->shm->claims[memory->slot].waiting;
+	uint64_t bytes = calls < WAITING_CALLS_MIN ? 0 : (uint64_t) calls * WAITING_CALL_BYTES;
+
+	if (unlikely(LOAD(*waiting) != bytes))
+		STORE(*waiting, bytes);
+	if (likely(bytes == 0))
+		return false;
+	session_memory_refresh(memory);
+	return FAULT(idle_memory_pauses_input) || Max(memory->waiting, bytes) >= memory->gate.spare;
 }
 
 bool
@@ -408,17 +444,11 @@ session_memory_is_overdrawn(const Shm *shm)
 	return taken > limit;
 }
 
-static uint64_t
-share_of(uint64_t limit, uint64_t least, uint64_t largest_request)
-{
-	return Min(limit, Max(Max(limit / 4, Min(limit / 2, least)), largest_request));
-}
-
 void
 session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 					uint64_t largest_request)
 {
-	uint64_t streams = share_of(limit, STREAM_SHARE_MIN, largest_request);
+	uint64_t least = Min(limit, largest_request + largest_request / 4);
 
 	*memory = (SessionMemory){
 		.budget = {.take = memory_take,
@@ -432,8 +462,12 @@ session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t lim
 		.shm = shm,
 		.slot = slot,
 		.limit = limit,
-		.share = share_of(limit, SHARE_MIN, largest_request),
-		.own_limit = Min(limit, streams + streams / 4),
+		.least = least,
+		.own_limit = Max(limit - limit / HEADROOM_DIVISOR, least),
+		.share = Min(limit, Max(Max(limit / 4, Min(limit / 2, SHARE_MIN)), largest_request)),
 	};
+	memory->left_by_others = memory->own_limit;
+	STORE(shm->claims[slot].waiting, 0);
 	show_claim(memory, 0);
+	note_spare(memory);
 }

@@ -50,10 +50,6 @@
 #define WRITES_A_TURN 16
 /* raft wakes all backends when this member is ready.  They also look by themselves. */
 #define READY_POLL_MS 1000
-/* While memory is scarce, a connection is not read if this many calls wait for the cluster. */
-#define TIGHT_CALLS 8
-/* A waiting get takes 2.5 kB, and a small transaction twice that.  The rest is for responses. */
-#define SMALL_CALL_BYTES (6 * 1024)
 #define LINGER_MS 500
 #define TLS_HEADER_LIST_MAX 1048896
 /*
@@ -192,7 +188,7 @@ set_up_session(Session *session)
 		memory += MEMORY_FOR_METRICS;
 	session_memory_init(&session->memory, my_shm, my_slot, memory, session_largest_request());
 	limits.gate = &session->memory.gate;
-	limits.calls_advised = (uint32_t) Min(session->memory.share / SMALL_CALL_BYTES, INT32_MAX);
+	limits.calls_advised = (uint32_t) Min(session->memory.share / NET_SMALL_CALL_BYTES, INT32_MAX);
 	session->pages.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = wait_for_page};
 	status = front_create(my_shm, my_slot, &session->pages.access, &session->memory.budget,
@@ -664,25 +660,16 @@ tend_memory(Session *session)
 }
 
 /*
- * Stream windows cannot hold back a flood of small writes, so TCP does.  This cannot deadlock,
- * because what waits for a leader or a commit ends without input from the client.
+ * [session-16] This cannot deadlock, because what waits for a leader or a commit ends without input
+ * from the client.
  */
 static bool
 waits_for_writes(Session *session)
 {
-	uint32_t waiting = session->memory.gate.is_tight ? front_awaiting_cluster(session->rpc) : 0;
+	SessionMemory *memory = &session->memory;
 
-	if (likely(waiting < TIGHT_CALLS))
-		return false;
-	/* If most calls wait for their responses, only the client's window updates free memory. */
-	if (responses_due(session->rpc) == UINT64_MAX && waiting < session->rpc->live_count / 2)
-		return false;
-	/* Calls that time out free their memory, even if a stalled disk keeps their proposals. */
-	(void) session_memory_before_read(&session->memory);
-	if (!session_memory_is_scarce(&session->memory))
-		return false;
-	count(my_area, COUNTER_INPUT_PAUSES, 1);
-	return true;
+	return session_memory_pauses_input(
+		memory, unlikely(memory->gate.is_tight) ? front_awaiting_cluster(session->rpc) : 0);
 }
 
 /* The clock must just have been read.  Returns false if the connection is over. */
@@ -690,9 +677,11 @@ static bool
 serve(Session *session)
 {
 	uint64_t now_ns = session->now_ns, due_ns, memory_ns;
+	bool pauses;
 
 	session->pages.latch_taken = false;
 	see_other_file(session);
+	session_memory_refresh(&session->memory);
 	front_turn(session->rpc, now_ns);
 	(void) session_take_events(session);
 	/* Under backpressure the socket is not read, so the response to a ping may be waiting there. */
@@ -718,10 +707,12 @@ serve(Session *session)
 
 	if (session->unsent_length > 0 || session->more)
 		session->wanted = session->stream.write_waits;
+	pauses = waits_for_writes(session);
+	if (unlikely(pauses))
+		count(my_area, COUNTER_INPUT_PAUSES, 1);
 	if ((session->wanted == 0 || session->took) && !session->receive_over)
 	{
-		if (net_session_wants_read(session->net) && !waits_for_writes(session) &&
-			!front_has_backlog(session->rpc))
+		if (net_session_wants_read(session->net) && !pauses && !front_has_backlog(session->rpc))
 			session->reads = session->stream.read_waits;
 		else if (net_session_needs_client(session->net))
 			session->wanted |= WAIT_CLOSED;

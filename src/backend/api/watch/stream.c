@@ -258,13 +258,13 @@ watch_large_begin(Watch *watch, SharedSnapshot *shared)
 	bool wanted = false;
 	Status status;
 
-	if (!snapshot_may_keep(call->rpc, shared))
+	if (!snapshot_may_keep(call, shared))
 		return RUSD_AGAIN;
 	if (stream->large == NULL)
 		stream->large = arena_zalloc(&call->arena, sizeof(*stream->large));
 	if (stream->large == NULL)
 		return RUSD_MEMORY_EXCEEDED;
-	call->kept = snapshot_reference(shared);
+	snapshot_take(call, shared);
 	status = changes_first(&walk, &call->kept->snapshot, stream->hub->batch.end);
 	if (status == RUSD_OK)
 		status = watch_wants(watch, &walk, &wanted);

@@ -151,6 +151,20 @@ arena_zalloc(Arena *arena, size_t size)
 	return result;
 }
 
+void *
+arena_alloc_reserved(Arena *arena, size_t size)
+{
+	MemoryBudget *budget = arena->budget;
+	void *result;
+
+	if (budget == NULL || budget->reserve == NULL)
+		return NULL;
+	arena->budget = budget->reserve;
+	result = alloc_in_own_chunk(arena, size);
+	arena->budget = budget;
+	return result;
+}
+
 ArenaMark
 arena_mark(const Arena *arena)
 {

@@ -31,7 +31,8 @@ reserve_always(NetGate *gate, uint64_t held, uint64_t wanted, uint64_t now_ns)
 	return true;
 }
 
-NetGate admission_open_gate = {.reserve = reserve_always, .window = 1024 * 1024};
+NetGate admission_open_gate = {
+	.reserve = reserve_always, .window = 1024 * 1024, .spare = UINT64_MAX};
 
 static bool
 admission_try(NetSession *session, Ticket *ticket)

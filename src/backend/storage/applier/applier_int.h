@@ -120,7 +120,8 @@ typedef struct DeleteLog
 typedef struct OldestHold
 {
 	int64_t revision;
-	uint32_t slot; /* 0: no backend holds a compacted revision */
+	int64_t compacted; /* at that time */
+	uint32_t slot;     /* 0: no backend holds a compacted revision */
 } OldestHold;
 
 struct Applier

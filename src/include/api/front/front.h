@@ -66,7 +66,10 @@ extern void front_turn(Rpc *rpc, uint64_t now_ns);
 extern void front_rest(Rpc *rpc);
 /* Do new calls wait for their first step?  The session should then read no further requests. */
 extern bool front_has_backlog(const Rpc *rpc);
-/* Counts the calls that wait for a leader, a read index or a commit, which T_req limits. */
+/*
+ * Counts the calls that wait for a leader, a read index or a commit, which T_req limits.  Returns 0
+ * if most calls wait for the client instead.
+ */
 extern uint32_t front_awaiting_cluster(const Rpc *rpc);
 /*
  * To be called before the events of a read.  The input had waited at least `age_ns` in the socket.

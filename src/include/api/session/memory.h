@@ -15,10 +15,10 @@
  * What keeps a connection alive, such as the frames of HTTP/2, may exceed each limit by an eighth.
  * So a connection whose requests have used up the memory goes on.
  *
- * [session-3] states how much one backend may take, which is always enough for one request.
- * All backends of one source (SlotClaim) leave an eighth.  So a client cannot starve the others with requests that it
- * never completes, unless it has several addresses or certificates.  A broken or hostile
- * backend may write any total, so no total counts for more than the most that one backend may take.
+ * [session-3] All backends of one source (SlotClaim) leave 1/8, unless one request needs more.  So a
+ * client cannot starve the others with requests that it never completes, unless it has several
+ * addresses or certificates.  A broken or hostile backend may write any total, so no total counts
+ * for more than the most that one backend may take.
  *
  * Large requests wait for a reservation (net/admission.c), so that bursts stay below these limits.
  * Waiters are served in FIFO order, first within their source and then among all sources, and each
@@ -57,10 +57,12 @@ typedef struct SessionMemory
 	Shm *shm;
 	uint32_t slot;
 	uint64_t limit;     /* for all backends together, before ShmLayout.request_loan */
-	uint64_t share;     /* sizes a burst of calls: the announced stream limit, and throttling */
-	uint64_t own_limit; /* for long-lived streams and calls together */
+	uint64_t least;     /* what one source may always take: enough for the largest request */
+	uint64_t own_limit; /* the limit of a source, before ShmLayout.request_loan */
+	uint64_t share;     /* for a burst of small calls, and for memory that only saves time */
 	/* What the limits of the source and the node left this backend at its last sum. */
 	uint64_t left_by_others;
+	uint64_t waiting; /* SlotClaim.waiting of all backends at that sum */
 	uint64_t used;
 	uint64_t claimed; /* reserved bytes beyond MEMORY_FREE, as in SlotClaim.memory_taken */
 	uint64_t refused;
@@ -82,10 +84,15 @@ session_largest_request(void)
  */
 extern void session_memory_init(SessionMemory *memory, Shm *shm, uint32_t slot, uint64_t limit,
 								uint64_t largest_request);
-/* Updates the gate's window and is_tight.  Returns how many bytes the next read may take. */
+/* Updates the gate's spare memory, which other backends may have taken or returned. */
+extern void session_memory_refresh(SessionMemory *memory);
+/* Also updates the gate's window.  Returns how many bytes the next read may take. */
 extern uint64_t session_memory_before_read(SessionMemory *memory);
-/* True if most of all request memory is taken, or nearly all of this connection's share. */
-extern bool session_memory_is_scarce(const SessionMemory *memory);
+/*
+ * Publishes how many calls wait for the cluster; pass 0 unless the gate is tight.  Returns true if
+ * the connection should not be read [session-16].
+ */
+extern bool session_memory_pauses_input(SessionMemory *memory, uint32_t calls);
 /* Do requests still hold memory that the live connections have borrowed? */
 extern bool session_memory_is_overdrawn(const Shm *shm);
 /* The first live slot from `slot` on that may have claimed or reserved memory, or MAX_SLOTS. */
@@ -93,11 +100,18 @@ extern uint32_t session_memory_next_claimer(const Shm *shm, uint32_t slot);
 /* Returns free heap memory to the kernel if the process retains more than `allowed` bytes. */
 extern void session_memory_trim(uint64_t allowed);
 
+/* One backend leaves half of the reserve to the others. */
+static inline uint64_t
+session_memory_most(const SessionMemory *memory)
+{
+	return memory->own_limit + MEMORY_RESERVE(memory->limit) / 2;
+}
+
 /* Returns how much this backend may still take, with its reserve. */
 static inline uint64_t
 session_memory_left(const SessionMemory *memory)
 {
-	uint64_t most = MEMORY_FREE + memory->own_limit + MEMORY_RESERVE(memory->own_limit);
+	uint64_t most = MEMORY_FREE + session_memory_most(memory);
 
 	return most - Min(most, memory->used);
 }

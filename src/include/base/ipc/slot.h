@@ -106,6 +106,8 @@ typedef struct SlotAck
 typedef struct SlotClaim
 {
 	_Atomic uint64_t memory_taken; /* bytes of --backend-memory */
+	_Atomic uint64_t
+		waiting; /* bytes of calls that wait for the cluster; 0 unless memory is tight */
 	/*
 	 * The round in which the backend hashes a password, or waits to do so (auth/password.c).  This field is 0 if
 	 * the backend does neither.

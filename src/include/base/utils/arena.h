@@ -100,6 +100,8 @@ extern void arena_init(Arena *arena, MemoryBudget *budget);
 /* The address is a multiple of 16, and differs for each call, even for 0 bytes. */
 extern void *arena_alloc(Arena *arena, size_t size);
 extern void *arena_zalloc(Arena *arena, size_t size);
+/* Takes no more than `size`, from MemoryBudget.reserve.  For after arena_alloc() has failed. */
+extern void *arena_alloc_reserved(Arena *arena, size_t size);
 
 typedef struct ArenaMark
 {

@@ -140,3 +140,5 @@ RUSD_STATUS(DATA_CORRUPT, 15, "rusd: the data file is corrupt, and writes are re
 RUSD_STATUS(STANDBY_PROTECTED, 16, "rusd: this standby has data of a cluster with authentication: use a current rusdctl, as a user with the root role")
 /* Not UNAVAILABLE, after which etcd's client repeats a snapshot without end. */
 RUSD_STATUS(SNAPSHOT_UNCONFIRMED, 9, "rusd: this member could not confirm in time that it has all acknowledged writes: use another member, or stop this one and accept what it has with `rusdctl snapshot save --data-dir DIR NEW_FILE`")
+/* Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not UNKNOWN. */
+RUSD_STATUS(RESPONSE_LOST, 2, "rusd: the write was applied, but its response is lost: read the current state instead of repeating it")

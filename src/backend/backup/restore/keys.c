@@ -5,8 +5,8 @@
  * Versions before the last finished compaction need no history, so they are sorted by key first.
  * That fills the leaves of the key index, and writes each of them once.
  *
- * The sort file is not compressed.  For an archived backup it may take only a share of the free disk
- * space, so several sorted batches can be necessary.
+ * The sort file has the values as they will be stored, so the database is read only once.  It may take
+ * only a share of the free disk space, so several sorted batches can be necessary.
  *
  * src/backend/backup/restore/keys.c
  */
@@ -21,8 +21,6 @@
 #include "storage/store/import.h"
 
 #define PROGRESS_VERSIONS 4096
-/* Values up to this size go through the sort, because reading them from the file would be random I/O. */
-#define SORTED_VALUE_BYTES_MAX 4096
 /* The rest of the free space is for the store, which grows while the batch is read. */
 #define BATCH_DIVISOR 3
 #define BATCH_BYTES_MIN (UINT64_C(1) << 20)
@@ -45,7 +43,7 @@ keys_store(KeyImport *import, const ImportedVersion *version)
 {
 	Status status;
 
-	import->bytes += version->key.length + version->value.length;
+	import->bytes += version->key.length + Max(version->value.length, version->original_length);
 	if (++import->versions % PROGRESS_VERSIONS == 0)
 		progress_show(&import->progress, import->bytes);
 	if (import->sort != NULL && !import->has_stored_batch && version->is_tombstone)
@@ -54,36 +52,18 @@ keys_store(KeyImport *import, const ImportedVersion *version)
 	return status == RUSD_OK ? restore_limit_growth(import->restore) : status;
 }
 
-/* A paged file does not keep the values. */
-static bool
-keys_sorts_value(const KeyImport *import, Bytes value)
-{
-	return value.length <= SORTED_VALUE_BYTES_MAX || import->restore->plan->file->pager != NULL;
-}
-
 static Status
 keys_begin_batch(KeyImport *import)
 {
 	const RestorePlan *plan = import->restore->plan;
 
 	import->batch_bytes_max =
-		plan->file->pager == NULL
-			? UINT64_MAX
-			: Max(scratch_free_bytes(plan->scratch) / BATCH_DIVISOR, BATCH_BYTES_MIN);
+		Max(scratch_free_bytes(plan->scratch) / BATCH_DIVISOR, BATCH_BYTES_MIN);
 	import->sort = sort_create(plan->scratch, SORT_RUN_BYTES);
 	/* restore_begin_memory() has warned if large data gets no temporary file. */
 	if (import->sort == NULL)
 		import->sort = sort_create(NULL, SORT_RUN_BYTES);
 	return import->sort != NULL ? RUSD_OK : RUSD_NO_MEMORY;
-}
-
-static Status
-keys_sort(KeyImport *import, const ImportedVersion *version)
-{
-	const Bytes parts[] = {{(const uint8_t *) version, sizeof(*version)}, version->value};
-
-	return sort_add(import->sort, &(TreeKey){.bytes = version->key}, import->sorted++, parts,
-					keys_sorts_value(import, version->value) ? 2 : 1);
 }
 
 static Status
@@ -99,8 +79,7 @@ keys_store_sorted(KeyImport *import)
 		ImportedVersion version = *(const ImportedVersion *) item->value.data;
 
 		version.key = item->key.bytes;
-		if (keys_sorts_value(import, version.value))
-			version.value.data = item->value.data + sizeof(version);
+		version.value.data = item->value.data + sizeof(version);
 		status = keys_store(import, &version);
 	}
 	sort_destroy(import->sort);
@@ -110,10 +89,13 @@ keys_store_sorted(KeyImport *import)
 }
 
 static Status
-keys_add_compacted(KeyImport *import, const ImportedVersion *version)
+keys_add_compacted(KeyImport *import, ImportedVersion *version)
 {
-	Status status = keys_sort(import, version);
+	Status status;
 
+	store_import_prepare(import->restore->store, version);
+	status = sort_add(import->sort, &(TreeKey){.bytes = version->key}, import->sorted++,
+					  (Bytes[]){{(const uint8_t *) version, sizeof(*version)}, version->value}, 2);
 	if (status != RUSD_OK || sort_bytes(import->sort) < import->batch_bytes_max)
 		return status;
 	status = keys_store_sorted(import);

@@ -735,6 +735,7 @@ restore_set_origin(Restore *restore)
 	status = hash_all_begin(&snapshot, &job);
 	if (status != RUSD_OK)
 		return status;
+	hash_all_trust_frames(job);
 	while ((status = hash_all_step(job, &hash)) == RUSD_AGAIN)
 		continue;
 	hash_all_end(job);

@@ -22,7 +22,14 @@ typedef struct ImportedVersion
 	Bytes key;
 	KeyRecord record; /* `record` and `value` are unused for a tombstone */
 	Bytes value;
+	uint64_t original_length; /* 0, unless store_import_prepare() has set it */
 } ImportedVersion;
+
+/*
+ * Compresses the value in advance, if it would be stored so.  It is then valid until the next call
+ * or import.  Only for versions before the last finished compaction.
+ */
+extern void store_import_prepare(Store *store, ImportedVersion *version);
 
 /*
  * To be called in revision order.  Versions before the last finished compaction get no history

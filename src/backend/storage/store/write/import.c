@@ -55,6 +55,17 @@ import_version(Store *store, const ImportedVersion *version, int64_t *old_lease)
 	return store_change(store, version->key, live, RECORD_LIVE, head, version->value);
 }
 
+void
+store_import_prepare(Store *store, ImportedVersion *version)
+{
+	Assert(version->main < store->state.compaction_done);
+	if (version->is_tombstone)
+		return;
+	version->original_length = version->value.length;
+	if (compression_is_enabled())
+		(void) value_compress(&store->compressor, version->value, &version->value);
+}
+
 Status
 store_import_version(Store *store, const ImportedVersion *version)
 {
@@ -63,9 +74,11 @@ store_import_version(Store *store, const ImportedVersion *version)
 	/* Compaction has removed these records in the source.  A tombstone needs one to be removed. */
 	store->imports_compacted =
 		version->main < store->state.compaction_done && !version->is_tombstone;
+	store->imported_length = version->original_length;
 	if (status == RUSD_OK)
 		status = import_version(store, version, &(int64_t){0});
 	store->imports_compacted = false;
+	store->imported_length = 0;
 	return status;
 }
 

@@ -42,7 +42,7 @@ check_record(const Snapshot *snapshot, HistoryRecord *record, const ModelVersion
 	free(bytes);
 }
 
-/* The compaction must be finished. */
+/* It takes one scan, several, or so many that the reader searches instead. */
 static void
 check_copy(Fixture *fixture)
 {
@@ -57,6 +57,7 @@ check_copy(Fixture *fixture)
 	Status status;
 
 	assert_int_equal(history_open(&snapshot, &arena, &reader), RUSD_OK);
+	history_limit(reader, (uint32_t) (model->count / (1 + random_below(fixture, 3) * 12) + 1));
 	size = measure(reader);
 	while ((status = history_next(reader, &record)) == RUSD_OK || status == RUSD_AGAIN)
 	{

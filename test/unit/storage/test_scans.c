@@ -12,6 +12,8 @@
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/store_fixture.h"
 #include "../fixtures/tree_work.h"
+#include "base/ipc/requests.h"
+#include "base/ipc/slot.h"
 #include "base/port/crc32c.h"
 #include "storage/store/changed.h"
 #include "storage/store/history.h"
@@ -475,25 +477,39 @@ spare_memory_saves_sorting_passes(void **state)
 	Snapshot snapshot;
 	uint32_t expected;
 	uint32_t found;
+	uint32_t slot;
+	Shm *shm;
 
 	(void) state;
 	for (uint32_t i = 0; i < keys; i++)
 		fixture->model.revision = numbered_put(fixture, i % 10 * keys + i, 1).revision;
 	assert_int_equal(fixture_compact(fixture, keys + 1, false).status, RUSD_OK);
 	snapshot = fixture_snapshot(fixture);
+	shm = snapshot.access->shm;
+	slot = snapshot.access->slot;
 	assert_true(work_of_list(&snapshot, &spec, budget_refusing(2), &expected) >= 2 * keys);
 	assert_in_range(work_of_list(&snapshot, &spec, budget_refusing(0), &found), keys, keys + 1000);
 	assert_int_equal(found, expected);
 	assert_true(work_of_hash(&snapshot, budget_refusing(1), &expected) >= 2 * keys);
 	assert_in_range(work_of_hash(&snapshot, budget_refusing(0), &found), keys, keys + 1000);
 	assert_int_equal(found, expected);
+	assert_true(work_of_copy(&snapshot, budget_refusing(1), keys) >= 2 * keys);
 	assert_in_range(work_of_copy(&snapshot, budget_refusing(0), keys), keys, keys + 1000);
+	/* Concurrent jobs share what the buffers lend.  This fixture's slot is not live by default. */
+	atomic_fetch_or(&shm->live_slots[slot / 64], UINT64_C(1) << slot % 64);
+	atomic_store(&shm->requests->lendable_bytes, SORTED_MOST * sizeof(OldVersion));
+	assert_in_range(work_of_copy(&snapshot, NULL, keys), keys, keys + 1000);
+	assert_in_range(work_of_hash(&snapshot, NULL, &found), keys, keys + 1000);
+	assert_int_equal(found, expected);
+	assert_int_equal(slots_borrowed(shm), 0);
+	atomic_store(&shm->claims[slot].borrowed, 1);
+	assert_true(work_of_copy(&snapshot, NULL, keys) >= 2 * keys);
 	assert_int_equal(taken_bytes, 0);
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
 }
 
-/* The history outgrows the window and its cache.  Some versions outlive the window. */
+/* Some versions are replaced at once, and others much later or never. */
 static void
 full_reads_do_not_search_for_replaced_versions(void **state)
 {
@@ -508,8 +524,7 @@ full_reads_do_not_search_for_replaced_versions(void **state)
 		(void) numbered_put(fixture, i % 100 == 0 ? i % 50000 : i % 100, 1);
 	snapshot = fixture_snapshot(fixture);
 	assert_in_range(work_of_hash(&snapshot, budget_refusing(1), &expected), puts, puts + puts / 10);
-	assert_in_range(work_of_copy(&snapshot, budget_refusing(1), puts), 4 * puts, 6 * puts);
-	assert_in_range(work_of_copy(&snapshot, budget_refusing(0), puts), puts, 2 * puts + puts / 10);
+	assert_in_range(work_of_copy(&snapshot, budget_refusing(1), puts), puts, puts + puts / 10);
 	snapshot_unpin(&snapshot);
 	/* With old versions a hash has a smaller window, which these changes outgrow. */
 	fixture->model.revision = puts + 1;

@@ -403,6 +403,7 @@ clear_area(Shm *shm, uint32_t slot)
 	take_counters(shm, area);
 	atomic_store_explicit(&shm->claims[slot].memory_taken, 0, memory_order_relaxed);
 	atomic_store_explicit(&shm->claims[slot].expires_ns, 0, memory_order_relaxed);
+	atomic_store_explicit(&shm->claims[slot].borrowed, 0, memory_order_relaxed);
 	atomic_store_explicit(&shm->claims[slot].hash_round, 0, memory_order_relaxed);
 	member_id = atomic_load_explicit(&area->counted_member, memory_order_relaxed);
 	peer = member_id == 0 ? NULL : ended_peer(shm, member_id);

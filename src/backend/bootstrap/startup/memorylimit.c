@@ -9,6 +9,9 @@
  * and the other half serves the clients that connect meanwhile.  Request memory is not borrowed: a
  * burst can claim all of it at once, and would then wait for the disk.
  *
+ * In turn they lend memory to snapshots and hashes, which would otherwise read a large store several
+ * times.  These take it gradually, so the buffers shrink at the pace of their checkpoints.
+ *
  * The checkpointer reads the limit, because it has no sandbox, and unlike the postmaster it may
  * block, for example on LXCFS.
  *
@@ -46,6 +49,7 @@
 /* The default of a node with 256 MiB.  Half of them are reserved, so a replay fills about 16 MiB. */
 #define SMALL_BUFFERS (32 * 1024 * 1024 / SHM_FRAME_BYTES)
 #define LOAN_DIVISOR 2
+#define LENDABLE_DIVISOR 4
 /* A full or hung disk must not lock clients out, so they wait at most this long for a loan. */
 #define LOAN_WAIT_NS UINT64_C(10000000000)
 
@@ -92,14 +96,19 @@ static void
 apply_limit(Shm *shm, uint64_t limit, bool has_changed)
 {
 	ShmLayout layout = shm->layout;
-	uint64_t loan = 0;
+	uint64_t loan = 0, lendable;
 
 	layout.buffer_count = sizing_buffers_within(&layout, limit);
 	if (kills.buffers != 0 && !exceeds(limit, kills.limit))
 		layout.buffer_count = Min(layout.buffer_count, kills.buffers);
 	else if (!keeps_buffers && !exceeds(sizing_memory(), limit))
 		loan = Min(unused_frames(shm) / LOAN_DIVISOR, layout.loan_count);
-	atomic_store(&shm->requests->buffers_allowed, layout.buffer_count + loan);
+	lendable = keeps_buffers || layout.buffer_count < SMALL_BUFFERS
+				   ? 0
+				   : layout.buffer_count / LENDABLE_DIVISOR * SHM_FRAME_BYTES;
+	atomic_store(&shm->requests->lendable_bytes, lendable);
+	atomic_store(&shm->requests->buffers_allowed,
+				 layout.buffer_count + loan - Min(slots_borrowed(shm), lendable) / SHM_FRAME_BYTES);
 	/* Only the applier can return the memory of free frames. */
 	if (has_changed || frames_with_memory(shm) > frames_allowed(shm))
 		latch_set(&shm->latches[PROC_APPLIER]);

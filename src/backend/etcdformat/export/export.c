@@ -2,10 +2,9 @@
  * export.c
  *	  Supplies the pairs of all buckets in two passes: one to measure them, one to write them.
  *
- * Nearly all pairs are key versions, which the file stores in revision order.  Reading them in that
- * order is slow, because neighbours are far apart in the key index.  Their total length does not
- * depend on the order, so they are measured in key order.  All other pairs are measured in file
- * order.
+ * Nearly all pairs are key versions, which the file stores in revision order.  Their total length does
+ * not depend on the order, so the scan that finds them also measures them.  All other pairs are
+ * measured in file order.
  *
  * Runs in backends.
  *
@@ -16,6 +15,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "auth.pb-c.h"
+#include "base/ipc/work.h"
 #include "base/utils/arena.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/bolt/write.h"
@@ -599,6 +599,7 @@ struct Export
 	HistoryReader *history;
 	HistorySize history_size;
 	BoltWriter *writer;
+	uint64_t pulled; /* bytes */
 	/* The position of the source. */
 	uint32_t bucket;
 	bool begun; /* the first pair of the bucket was returned */
@@ -801,11 +802,16 @@ measure_others(Export *export)
 Status
 export_measure(Export *export, uint64_t *length)
 {
+	PageAccess *access = export->snapshot->access;
 	Status status;
 
 	if (export->bucket < SCHEMA_BUCKETS)
 	{
+		tree_scan_begin(access, false);
 		status = export->bucket == SCHEMA_KEY ? measure_keys(export) : measure_others(export);
+		tree_scan_end(access);
+		work_show(access->area, WORK_EXPORT_SCAN, export->history_size.records,
+				  export->history_size.records_expected);
 		return status == RUSD_OK ? RUSD_AGAIN : status;
 	}
 	begin_bucket(export, 0);
@@ -819,12 +825,21 @@ export_measure(Export *export, uint64_t *length)
 Status
 export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got)
 {
-	return bolt_writer_pull(export->writer, buffer, max, got);
+	PageAccess *access = export->snapshot->access;
+	Status status;
+
+	tree_scan_begin(access, false);
+	status = bolt_writer_pull(export->writer, buffer, max, got);
+	tree_scan_end(access);
+	export->pulled += *got;
+	work_show(access->area, WORK_EXPORT, export->pulled, bolt_writer_length(export->writer));
+	return status;
 }
 
 void
 export_end(Export *export)
 {
+	work_show(export->snapshot->access->area, WORK_NONE, 0, 0);
 	history_close(export->history);
 	arena_destroy(&export->pair_arena);
 }

@@ -66,6 +66,7 @@ static const struct
 	{0, "mmap mprotect", {LACKS(2, PROT_EXEC)}},
 	{0, "madvise", {IS(2, MADV_DONTNEED)}},
 	{0, "madvise", {IS(2, MADV_RANDOM)}},
+	{0, "madvise", {IS(2, MADV_WILLNEED)}},
 	{0, "madvise", {IS(2, MADV_DONTDUMP)}},
 	{0, "madvise", {IS(2, MADV_HUGEPAGE)}},
 	{0, "madvise", {IS(2, MADV_NOHUGEPAGE)}},

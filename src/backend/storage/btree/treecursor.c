@@ -35,6 +35,19 @@ last_page(TreeCursor *cursor, const TreePage **page)
 #define CELLS_SHARE_FRAMES true
 #endif
 
+/* Copies the inline bytes into the cell, after `omitted` bytes.  They lie at `offset` in the leaf. */
+static inline void
+own_bytes(TreeCell *cell, uint64_t leaf, ptrdiff_t offset, uint32_t omitted)
+{
+	cell->source.page = (uint32_t) leaf;
+	cell->source.offset = (uint16_t) offset;
+	cell->source.length = (uint16_t) (cell->key_inline.length + cell->value_inline.length);
+	Check(leaf <= UINT32_MAX && omitted + cell->source.length <= sizeof(cell->own));
+	/* gcc would expand a memcpy() of bounded length to `rep movs`, which is slow for short cells. */
+	memmove(cell->own + omitted, cell->shared, cell->source.length);
+	cell->shared = NULL;
+}
+
 /* Reads a cell that stays valid when the copy of its leaf is evicted [btree-9]. */
 static inline void
 export_cell(const Shm *shm, const TreePage *leaf, uint32_t position, TreeCell *cell)
@@ -45,14 +58,8 @@ export_cell(const Shm *shm, const TreePage *leaf, uint32_t position, TreeCell *c
 	leaf_cell_view(span, cell);
 	if (CELLS_SHARE_FRAMES && likely(omitted == 0) && page_is_frame(shm, &leaf->header))
 		return;
-	cell->source.page = (uint32_t) leaf->header.number;
 	cell->source.birth = leaf->header.birth;
-	cell->source.offset = (uint16_t) (cell->shared - (const uint8_t *) leaf);
-	cell->source.length = (uint16_t) (cell->key_inline.length + cell->value_inline.length);
-	Check(leaf->header.number <= UINT32_MAX && omitted + cell->source.length <= sizeof(cell->own));
-	/* gcc would expand a memcpy() of bounded length to `rep movs`, which is slow for short cells. */
-	memmove(cell->own + omitted, cell->shared, cell->source.length);
-	cell->shared = NULL;
+	own_bytes(cell, leaf->header.number, cell->shared - (const uint8_t *) leaf, omitted);
 	if (likely(omitted == 0))
 		return;
 	leaf_restore_prefix(leaf, position, cell->own);
@@ -149,11 +156,72 @@ prefetch_next_leaf(const TreeCursor *cursor)
 					  PAGE_BYTES * (cell + 1) / cells);
 }
 
+/* ---- scans of whole trees ---- */
+
+/* While the data fit into memory, the kernel and the pager read neighbouring pages anyway. */
+void
+tree_scan_begin(PageAccess *access, bool values)
+{
+	access->scan_check = access->shm->reads_at_random ? tree_page_is_sane : NULL;
+	access->scans_values = values;
+}
+
+void
+tree_scan_end(PageAccess *access)
+{
+	access->scan_check = NULL;
+}
+
+/* The pages of a chain mostly follow each other, unless it begins with a half page. */
+static void
+read_chain_ahead(ReadAhead *ahead, uint64_t first, uint64_t length)
+{
+	read_ahead_add(ahead, first, 0, page_is_half(first) ? HALF_BYTES : chain_bytes(length));
+}
+
+void
+tree_read_chains_ahead(ReadAhead *ahead, const TreeCell *cell)
+{
+	read_chain_ahead(ahead, cell->key_overflow_page, cell->key_length - cell->key_inline.length);
+	read_chain_ahead(ahead, cell->value_overflow_page,
+					 cell->value_length - cell->value_inline.length);
+}
+
+/* Gets the next child of a scan, and starts to read its siblings and its chains. */
+static Status
+scan_child(PageAccess *access, const TreePage *parent, uint32_t position, const TreePage **child)
+{
+	ReadAhead ahead = {.shm = access->shm};
+	TreeCell cell;
+	Status status;
+
+	/* The next batch is read while this one is used. */
+	if (position % READ_AHEAD_BATCH == 0)
+		for (uint32_t i = position == 0 ? 0 : position + READ_AHEAD_BATCH;
+			 i < Min(position + 2 * READ_AHEAD_BATCH, parent->header.used); i++)
+			read_ahead_add(&ahead, inner_cell(parent, i)->child, 0, PAGE_BYTES);
+	read_ahead_start(&ahead);
+	status = tree_child(access, parent, position, child);
+	if (status != RUSD_OK || !access->scans_values || !page_is_leaf(*child))
+		return status;
+	for (uint32_t i = 0; i < (*child)->header.used; i++)
+	{
+		leaf_cell_view(page_span(*child, i), &cell);
+		tree_read_chains_ahead(&ahead, &cell);
+	}
+	read_ahead_start(&ahead);
+	return RUSD_OK;
+}
+
+/* ---- from leaf to leaf ---- */
+
 /* A cursor that has passed a whole leaf will probably need those after the next one, too. */
 static Status
 next_child(const TreeCursor *cursor, const TreePage *parent, uint32_t position,
 		   const TreePage **child)
 {
+	if (unlikely(cursor->access->scan_check != NULL))
+		return scan_child(cursor->access, parent, position, child);
 	if (!cursor->is_long)
 		return tree_child(cursor->access, parent, position, child);
 	return tree_child_in_order(cursor->access, parent, position, child);
@@ -318,6 +386,51 @@ tree_bookmark_read(PageAccess *access, const TreeBookmark *bookmark, TreeCell *c
 	if (status == RUSD_OK)
 		memcpy(cell->own, (const uint8_t *) leaf + cell->source.offset, cell->source.length);
 	return status;
+}
+
+Status
+tree_cursor_extent(TreeCursor *cursor, TreeExtent *extent, uint32_t *crc)
+{
+	const TreePage *leaf;
+	CellSpan span;
+	Status status = last_page(cursor, &leaf);
+
+	if (status != RUSD_OK)
+		return status;
+	span = page_span(leaf, cursor->path[cursor->depth - 1].position);
+	Check(leaf->header.number <= UINT32_MAX && leaf_omitted(span) == 0);
+	*extent =
+		(TreeExtent){.page = (uint32_t) leaf->header.number,
+					 .offset = (uint32_t) ((const uint8_t *) span.cell - (const uint8_t *) leaf),
+					 .length = span.length,
+					 .packed = span.packed,
+					 .has_chain = (leaf_form(span) & (FORM_LONG_KEY | FORM_LONG_VALUE)) != 0};
+	*crc = crc32c(0, span.cell, span.length);
+	return RUSD_OK;
+}
+
+Status
+tree_extent_read(PageAccess *access, TreeExtent extent, uint32_t crc, TreeCell *cell)
+{
+	alignas(8) uint8_t copy[PAGE_BYTES];
+	const uint8_t *bytes = copy;
+	const PageHeader *leaf;
+
+	access->work++;
+	if (!page_copy_part(access->shm, extent.page, extent.offset, extent.length, crc, copy))
+	{
+		Status status = page_get_pinned(access, extent.page, &leaf);
+
+		if (status != RUSD_OK)
+			return status;
+		bytes = (const uint8_t *) leaf + extent.offset;
+		if (crc32c(0, bytes, extent.length) != crc)
+			return RUSD_DAMAGED;
+	}
+	leaf_cell_view((CellSpan){bytes, extent.length, extent.packed}, cell);
+	/* Offset 0 rules out a bookmark, which would need the birth. */
+	own_bytes(cell, extent.page, 0, 0);
+	return RUSD_OK;
 }
 
 /* ---- by weight ---- */

@@ -73,20 +73,21 @@ choose_copy(CopySet *set, uint64_t number, uint64_t birth)
 	return &set->pages[chosen].header;
 }
 
-/* Returns the defect, or NULL.  The pager has already validated the structure of the page. */
+/* Returns the defect, or NULL. */
 static const char *
-copy_and_verify(const Shm *shm, uint64_t number, uint64_t birth, PageHeader *copy)
+copy_and_verify(const Shm *shm, uint64_t number, uint64_t birth, PageIsSane is_sane,
+				PageHeader *copy)
 {
 	const char *defect;
 
 	if (!mapped_copy(copy, shm->file_pages + page_offset(number), page_length(number)))
 		return "I/O error or truncated file";
-	defect = FAULT(page_verified_once) ? NULL : page_defect(copy, number, NULL);
+	defect = FAULT(page_verified_once) ? NULL : page_defect(copy, number, is_sane);
 	return defect == NULL && copy->birth != birth ? DEFECT_STALE : defect;
 }
 
 Status
-page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
+page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth, PageIsSane is_sane,
 		  const PageHeader **page)
 {
 	Shm *shm = access->shm;
@@ -100,12 +101,12 @@ page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 	copy = choose_copy(copies, number, birth);
 	if (!page_is_still(copy, number, birth))
 	{
-		const char *defect = copy_and_verify(shm, number, birth, copy);
+		const char *defect = copy_and_verify(shm, number, birth, is_sane, copy);
 
 		if (unlikely(defect != NULL))
 		{
 			copy->birth = 0;
-			return corrupt_report(access, number, birth, defect);
+			return is_sane != NULL ? RUSD_AGAIN : corrupt_report(access, number, birth, defect);
 		}
 	}
 	*page = FAULT(page_verified_in_place)
@@ -118,10 +119,10 @@ bool
 page_copy_part(const Shm *shm, uint64_t number, uint32_t offset, uint32_t length, uint32_t crc,
 			   void *to)
 {
+	uint32_t state = atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_relaxed);
+
 	Assert(offset + length <= page_length(number));
-	return shm->file_pages != NULL &&
-		   atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_relaxed) ==
-			   PAGE_STORED &&
+	return shm->file_pages != NULL && (state == PAGE_STORED || state == PAGE_ABSENT) &&
 		   mapped_copy(to, shm->file_pages + page_offset(number) + offset, length) &&
 		   crc32c(0, to, length) == crc;
 }
@@ -146,6 +147,57 @@ page_read_at_random(Shm *shm)
 	if (shm->file_pages != NULL)
 		(void) madvise((void *) (uintptr_t) shm->file_pages, shm->layout.frame_count * PAGE_BYTES,
 					   MADV_RANDOM);
+}
+
+/* The kernel truncates a larger request to the device's limit, which is at least this by default. */
+#define READ_AHEAD_BYTES (128 * 1024)
+
+void
+read_ahead_add(ReadAhead *ahead, uint64_t number, uint32_t offset, uint64_t length)
+{
+	const Shm *shm = ahead->shm;
+	uint64_t begin = page_offset(number) + offset;
+
+	if (page_whole(number) >= shm->layout.frame_count || shm->file_pages == NULL ||
+		atomic_load_explicit(&page_meta_of(shm, number)->state, memory_order_relaxed) ==
+			PAGE_RESIDENT)
+		return;
+	ahead->ranges[ahead->count++] =
+		(FileRange){begin - begin % shm_machine_page(), Min(begin + Min(length, READ_AHEAD_BYTES),
+															shm->layout.frame_count * PAGE_BYTES)};
+	if (ahead->count == lengthof(ahead->ranges))
+		read_ahead_start(ahead);
+}
+
+static int
+compare_ranges(const void *left, const void *right)
+{
+	uint64_t a = ((const FileRange *) left)->begin;
+	uint64_t b = ((const FileRange *) right)->begin;
+
+	return (a > b) - (a < b);
+}
+
+/* Ranges less than a page apart are merged, because another request costs more than the gap. */
+void
+read_ahead_start(ReadAhead *ahead)
+{
+	const FileRange *next = ahead->ranges;
+	const FileRange *end = next + ahead->count;
+
+	qsort(ahead->ranges, ahead->count, sizeof(FileRange), compare_ranges);
+	while (next < end)
+	{
+		FileRange run = *next++;
+
+		for (; next < end && next->begin < run.end + PAGE_BYTES &&
+			   next->end - run.begin <= READ_AHEAD_BYTES;
+			 next++)
+			run.end = Max(run.end, next->end);
+		(void) madvise((void *) (uintptr_t) (ahead->shm->file_pages + run.begin),
+					   run.end - run.begin, MADV_WILLNEED);
+	}
+	ahead->count = 0;
 }
 
 Status

@@ -99,6 +99,8 @@ find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 	const PageMeta *meta = page_meta_of(access->shm, number);
 	uint32_t state = atomic_load_explicit(&meta->state, memory_order_acquire);
 
+	if (state == PAGE_ABSENT && access->scan_check != NULL && birth != 0)
+		return page_copy(access, set, number, birth, access->scan_check, page);
 	if (state == PAGE_ABSENT || state == PAGE_BUSY)
 		return RUSD_AGAIN;
 	if (state == PAGE_BROKEN)
@@ -108,7 +110,7 @@ find_page(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
 	if (atomic_load_explicit(&meta->birth, memory_order_relaxed) != birth)
 		return corrupt_report(access, number, birth, DEFECT_STALE);
 	if (state != PAGE_RESIDENT)
-		return page_copy(access, set, number, birth, page);
+		return page_copy(access, set, number, birth, NULL, page);
 	*page = page_in_frame(access->shm, number);
 	return RUSD_OK;
 }
@@ -174,6 +176,17 @@ page_fetch_missed(PageAccess *access, PagesMissed *missed)
 	}
 	clear_request(access);
 	missed->count = 0;
+}
+
+/* The birth of an absent page is unknown until the pager has read it. */
+Status
+page_get_pinned(PageAccess *access, uint64_t number, const PageHeader **page)
+{
+	const _Atomic uint64_t *birth = &page_meta_of(access->shm, number)->birth;
+
+	if (atomic_load(birth) == 0)
+		page_fetch_missed(access, &(PagesMissed){.count = 1, .numbers = {number}});
+	return page_get(access, number, atomic_load(birth), page);
 }
 
 bool
@@ -247,9 +260,7 @@ page_run_get(PageAccess *access, const PageRun *run, uint64_t number, PageIsSane
 			page_defect(*page, number, state == PAGE_ABSENT ? is_sane : NULL) == NULL)
 			return RUSD_OK;
 	}
-	if (birth == 0)
-		page_fetch_missed(access, &(PagesMissed){.count = 1, .numbers = {number}});
-	return page_get(access, number, atomic_load(&meta->birth), page);
+	return page_get_pinned(access, number, page);
 }
 
 static void

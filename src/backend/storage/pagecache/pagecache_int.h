@@ -117,9 +117,12 @@ extern uint64_t pinset_holder(const PinSet *set, uint64_t death);
 extern bool pinset_has(const PinSet *set, uint64_t root);
 
 /* ---- copies.c ---- */
-/* Gets a verified copy of a page that is in the data file. */
+/*
+ * Gets a verified copy of a page that is in the data file.  `is_sane` is for a page that the pager has
+ * not validated.  A defect then returns RUSD_AGAIN, and is left to the pager.
+ */
 extern Status page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth,
-						const PageHeader **page);
+						PageIsSane is_sane, const PageHeader **page);
 
 /* ---- corrupt.c ---- */
 #define DEFECT_STALE "stale page: a write was lost"

@@ -109,6 +109,8 @@ typedef struct ShmRequests
 	_Atomic uint32_t frames_stuck;
 	/* Written by the checkpointer.  The buffers that fit into memory now; 0: buffer_count. */
 	_Atomic uint64_t buffers_allowed;
+	/* Also by the checkpointer.  How much of their memory snapshots and hashes may borrow. */
+	_Atomic uint64_t lendable_bytes;
 	/* The most buffers for the replay.  Set at startup; the applier stores 0 when it has ended. */
 	_Atomic uint64_t replay_buffers;
 	/* An order of the postmaster to raft.  1: make another member the leader.  2: stop. */

@@ -122,6 +122,7 @@ typedef struct SlotClaim
 	_Atomic uint64_t wanted; /* cost of the connection's first waiting request */
 	_Atomic uint64_t wanted_since_ns;
 	_Atomic uint64_t expires_ns;
+	_Atomic uint64_t borrowed; /* bytes of the shared buffers' memory, for sorting */
 } SlotClaim;
 
 /* There is room for four connections with each of 31 other members, and for four more. */
@@ -236,6 +237,18 @@ static inline uint32_t
 slot_next_live(const Shm *shm, uint32_t from)
 {
 	return slot_next_among(shm->live_slots, from);
+}
+
+/* The sum of SlotClaim.borrowed.  It is untrusted, so limit it to ShmRequests.lendable_bytes. */
+static inline uint64_t
+slots_borrowed(const Shm *shm)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t slot = slot_next_live(shm, 0); slot < MAX_SLOTS;
+		 slot = slot_next_live(shm, slot + 1))
+		bytes += atomic_load(&shm->claims[slot].borrowed);
+	return bytes;
 }
 
 /*

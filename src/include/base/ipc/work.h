@@ -8,6 +8,7 @@
 #define IPC_WORK_H
 
 #include "base/ipc/area.h"
+#include "base/port/clock.h"
 
 typedef enum WorkKind
 {
@@ -17,6 +18,9 @@ typedef enum WorkKind
 	WORK_DEFRAGMENTATION,
 	WORK_SNAPSHOT_SEND,
 	WORK_SNAPSHOT_FETCH,
+	WORK_EXPORT_SCAN,
+	WORK_EXPORT,
+	WORK_HASH,
 	WORK_KIND_COUNT
 } WorkKind;
 
@@ -36,6 +40,14 @@ static inline void
 work_end(BackendArea *area)
 {
 	atomic_store_explicit(&area->work, WORK_NONE, memory_order_relaxed);
+}
+
+/* For a job that offline tools run too, whose `area` is NULL.  WORK_NONE ends it. */
+static inline void
+work_show(BackendArea *area, WorkKind kind, uint64_t done, uint64_t total)
+{
+	if (area != NULL)
+		work_report_progress(area, kind, clock_os.monotonic_ns(&clock_os), done, Max(done, total));
 }
 
 #endif /* IPC_WORK_H */

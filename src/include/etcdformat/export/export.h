@@ -2,8 +2,8 @@
  * export.h
  *	  Streams a snapshot as a database file that etcd and its tools accept.
  *
- * Memory use is independent of the data, except for members and alarms.  Nothing is written to
- * disk: the caller pulls the bytes at its own pace.
+ * The memory that it needs is independent of the data, except for members and alarms, but spare memory
+ * saves scans.  Nothing is written to disk: the caller pulls the bytes at its own pace.
  *
  * src/include/etcdformat/export/export.h
  */
@@ -15,7 +15,7 @@
 
 typedef struct Export Export;
 
-/* The snapshot must stay pinned until export_end().  All memory counts against arena->budget. */
+/* The snapshot must stay pinned until export_end(). */
 extern Status export_create(const Snapshot *snapshot, Arena *arena, Export **result);
 /* Does one slice of the measuring pass.  Call it again while it returns RUSD_AGAIN. */
 extern Status export_measure(Export *export, uint64_t *length);

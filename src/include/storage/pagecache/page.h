@@ -181,6 +181,8 @@ typedef struct PagesMissed
 	uint64_t numbers[1 + PAGES_NEXT];
 } PagesMissed;
 
+typedef bool (*PageIsSane)(const PageHeader *page);
+
 /*
  * How a process reads pages.  If a page was not checked yet, page_fault() asks the pager for it and
  * calls wait().  If `area` and `wait` are both NULL, all pages must be in frames.
@@ -212,6 +214,12 @@ struct PageAccess
 	uint64_t examined;
 	/* The process will soon want most leaves, as when the log is repeated after a start. */
 	bool wants_neighbours;
+	/*
+	 * Set by tree_scan_begin().  The process validates absent pages with it and leaves them absent, so
+	 * that it does not delay others in the pager's queue.
+	 */
+	PageIsSane scan_check;
+	bool scans_values;
 };
 
 /*
@@ -287,6 +295,9 @@ page_is_frame(const Shm *shm, const PageHeader *page)
  */
 extern bool page_copy_part(const Shm *shm, uint64_t number, uint32_t offset, uint32_t length,
 						   uint32_t crc, void *to);
+
+/* Like page_get(), for a caller that lacks the birth but knows that its pinned root has the page. */
+extern Status page_get_pinned(PageAccess *access, uint64_t number, const PageHeader **page);
 
 /*
  * To be called after PageAccess.wait() has returned RUSD_AGAIN.  Returns true until the pager has
@@ -386,6 +397,28 @@ page_cache_is_scarce(const Shm *shm, uint64_t pages_end)
 /* From now on the kernel reads no other pages around one that this process touches in the data file. */
 extern void page_read_at_random(Shm *shm);
 
+typedef struct FileRange
+{
+	uint64_t begin;
+	uint64_t end;
+} FileRange;
+
+/* Enough reads at a time to keep a disk busy.  More would delay the WAL and the reads of clients. */
+#define READ_AHEAD_BATCH 32
+
+/* Parts of the data file that this process will read soon. */
+typedef struct ReadAhead
+{
+	const Shm *shm;
+	uint32_t count;
+	FileRange ranges[READ_AHEAD_BATCH];
+} ReadAhead;
+
+/* Adds bytes that begin in a page, unless that has a frame.  The number need not be valid. */
+extern void read_ahead_add(ReadAhead *ahead, uint64_t number, uint32_t offset, uint64_t length);
+/* Starts asynchronous reads in file order, and empties the list. */
+extern void read_ahead_start(ReadAhead *ahead);
+
 /* ---- tables.c ---- */
 /*
  * Backends share ShmLayout.retained_bytes for their page tables, but each may have TABLES_LEAST, of
@@ -410,7 +443,6 @@ extern void page_tables_open(void);
 
 /* ---- pageread.c: pager ---- */
 
-typedef bool (*PageIsSane)(const PageHeader *page);
 typedef struct Pager Pager;
 
 /*

@@ -17,16 +17,19 @@ typedef struct HistorySize
 	uint64_t records;
 	uint64_t deletions;
 	uint64_t bytes;
+	uint64_t records_expected; /* an estimate of `records` at the end */
 } HistorySize;
 
 /* Goes through all versions twice: first to measure them, then to copy them. */
 typedef struct HistoryReader HistoryReader;
 /* The reader is allocated in the arena.  It may be used until history_close(). */
 extern Status history_open(const Snapshot *snapshot, Arena *arena, HistoryReader **result);
+/* For tests: sorts at most this many versions per scan, unless there is spare memory. */
+extern void history_limit(HistoryReader *reader, uint32_t versions);
 extern void history_close(HistoryReader *reader);
 /*
- * Measures about `records` more records.  Returns RUSD_END when all are measured.  Visits them in
- * storage order, which needs no searches.
+ * Measures about `records` more records, and sets *size to the sums so far.  Returns RUSD_END when all
+ * are measured.  Visits them in storage order, and notes where they are.
  */
 extern Status history_measure(HistoryReader *reader, uint32_t records, HistorySize *size);
 

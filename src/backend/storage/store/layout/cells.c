@@ -287,17 +287,6 @@ record_open(TreeCell *record)
 }
 
 bool
-record_replaced_place(const TreeCell *record, Place *place)
-{
-	RecordHead head;
-	size_t offset;
-	bool is_valid = record_head(record, &head, &offset);
-
-	*place = (Place){.main = head.main, .sub = head.sub};
-	return is_valid;
-}
-
-bool
 cell_compressed_version(const TreeCell *cell, bool is_record, TreeCell *version)
 {
 	RecordHead head;

@@ -39,10 +39,8 @@ window_grow(Window *window)
 
 	if (window->capacity < window->most)
 		added = Min(Max(window->capacity, WINDOW_ENTRIES_MIN), window->most - window->capacity);
-	else if (window->capacity < INT32_MAX &&
-			 budget_take_spare(window->budget, added * sizeof(WindowEntry)))
-		window->spare_bytes += added * sizeof(WindowEntry);
-	else
+	else if (window->capacity >= INT32_MAX ||
+			 !spare_take(&window->spare, added * sizeof(WindowEntry)))
 		return false;
 	entries = realloc(window->entries, ((size_t) window->capacity + added) * sizeof(WindowEntry));
 	if (entries == NULL)
@@ -56,8 +54,7 @@ static void
 window_end(Window *window)
 {
 	free(window->entries);
-	if (window->spare_bytes > 0)
-		window->budget->give(window->budget, window->spare_bytes);
+	spare_return(&window->spare);
 	*window = (Window){0};
 }
 

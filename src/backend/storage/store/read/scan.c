@@ -23,8 +23,6 @@ scan_clearing(const TreeCell *cell, ScannedClearing *clearing)
 Status
 scan_record(const TreeCell *cell, ScannedRecord *record)
 {
-	Place place;
-
 	record->cleared = 0;
 	if ((cell->flags & RECORD_CLEARED) != 0)
 	{
@@ -33,7 +31,7 @@ scan_record(const TreeCell *cell, ScannedRecord *record)
 		return record->cleared > 0 ? RUSD_OK : RUSD_DAMAGED;
 	}
 	record->has_replaced =
-		record_replaced_place(cell, &place) && record_replaced(cell, &record->replaced);
+		record_check(cell) == RUSD_OK && record_replaced(cell, &record->replaced);
 	cell_assign(&record->change, cell);
 	return record_open(&record->change);
 }

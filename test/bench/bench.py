@@ -54,6 +54,7 @@ import recovering
 import traced
 import uploads
 import watching
+import wholestore
 
 PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "throughput": single.throughput, "latency": single.latency, "sustained": sustained.sustained, "limits": limits.limits, "cost": cost.puts,
@@ -69,8 +70,9 @@ PARTS = {"everyday": everyday.everyday, "everyday-10x": everyday.large,
          "fanout": watching.fanout, "watch-all": watching.watch_all, "idle-watches": watching.idle_watches, "behind": watching.behind,
          "leases": watching.leases, "learners": learners.learners, "crowd": crowd.crowd, "users": access.users, "audit": access.audited, "json": access.json,
          "locks": locking.handoffs, "overload": overload.overload, "short": short.short, "distant": distant.distant,
+         "whole-2gb": wholestore.small, "whole-20gb": wholestore.large,
          "corpus-quota": corpus.quota, "corpus-cpu": corpus.cpu}
-WITHOUT_ETCD = {"tracing", "recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing"}
+WITHOUT_ETCD = {"tracing", "recover", "slow", "idle", "audit", "elections", "snapshot", "behind", "learners", "tenants", "scrubbing", "whole-20gb"}
 
 
 def options() -> argparse.Namespace:
@@ -82,7 +84,7 @@ def options() -> argparse.Namespace:
     p.add_argument("parts", nargs="*", choices=[[], *PARTS], metavar="PART")
     args = p.parse_args()
     args.load = os.path.abspath(args.load)
-    args.parts = args.parts or list(PARTS)
+    args.parts = args.parts or [name for name in PARTS if name != "whole-20gb"]       # it needs 50 GB of disk
     if set(args.parts) - WITHOUT_ETCD:
         args.etcd, is_rusd = rival.find_etcd(args.etcd)
         args.rival_part = 1 if is_rusd else 4

@@ -3,7 +3,7 @@
  *	  Counts the seeds in which a simulator waives a check or ends early.
  *
  * An exemption that grows, or a fault in the server that hides behind one, would otherwise leave a
- * range that passes and checks less.
+ * range that passes and checks less.  So would a check that no longer runs, whose exemptions vanish.
  *
  * test/sim/exemption.c
  */
@@ -11,11 +11,14 @@
 
 #include "exemption.h"
 
+/* A range in which a share amounts to this many seeds does not miss the exemption by chance. */
+#define EXPECTED_MIN 16
+
 static const struct
 {
 	const char *name;
 	const char *limit;
-	uint32_t shares[SIM_MODE_COUNT];
+	double shares[SIM_MODE_COUNT];
 } exemptions[] = {
 #define EXEMPTION(name, limit, ...) {#name, limit, {__VA_ARGS__}},
 #include "exemptionlist.h"
@@ -72,9 +75,9 @@ exemptions_add(ExemptionCounts *sum, const ExemptionCounts *counts)
 
 /* A short range may exceed a share by chance, so it gets three standard deviations on top. */
 static uint64_t
-seeds_allowed(uint32_t share, uint64_t seeds)
+seeds_allowed(double share, uint64_t seeds)
 {
-	uint64_t expected = (seeds * share + 999) / 1000;
+	uint64_t expected = (uint64_t) ((double) seeds * share / 1000 + 0.999);
 	uint64_t deviation = 0;
 
 	while (deviation * deviation < expected)
@@ -85,12 +88,13 @@ seeds_allowed(uint32_t share, uint64_t seeds)
 uint32_t
 exemptions_report(const ExemptionCounts *counts, SimMode mode, uint64_t seeds)
 {
-	uint32_t exceeded = 0;
+	uint32_t failed = 0;
 
 	for (int i = 0; i < EXEMPTION_COUNT; i++)
 	{
-		uint32_t share = exemptions[i].shares[mode];
+		double share = exemptions[i].shares[mode];
 		uint64_t allowed = seeds_allowed(share, seeds);
+		bool is_unused = counts->seeds[i] == 0 && (double) seeds * share >= 1000 * EXPECTED_MIN;
 
 		if (share == 0 && counts->seeds[i] == 0)
 			continue;
@@ -98,8 +102,10 @@ exemptions_report(const ExemptionCounts *counts, SimMode mode, uint64_t seeds)
 			   counts->seeds[i], allowed);
 		if (counts->seeds[i] > 0)
 			printf(", last in %" PRIu64, counts->last_seed[i]);
-		printf("%s\n", counts->seeds[i] > allowed ? ": EXCEEDS its share" : "");
-		exceeded += counts->seeds[i] > allowed;
+		printf("%s\n", counts->seeds[i] > allowed ? ": EXCEEDS its share"
+					   : is_unused                ? ": UNUSED, so it or its check is dead"
+												  : "");
+		failed += counts->seeds[i] > allowed || is_unused;
 	}
-	return exceeded;
+	return failed;
 }

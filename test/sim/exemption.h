@@ -43,7 +43,7 @@ extern bool exempt_if(Exemption exemption, bool applies);
 extern void exemptions_begin_seed(bool is_traced);
 extern void exemptions_end_seed(ExemptionCounts *counts, uint64_t seed);
 extern void exemptions_add(ExemptionCounts *sum, const ExemptionCounts *counts);
-/* Prints the counts of a range, and returns how many exceed their share. */
+/* Prints the counts of a range, and returns how many exceed their share or are unused. */
 extern uint32_t exemptions_report(const ExemptionCounts *counts, SimMode mode, uint64_t seeds);
 
 #endif /* SIM_EXEMPTION_H */

@@ -68,6 +68,14 @@ def test_exceeded_share_fails(build):
     assert ended.returncode == 1 and "EXCEEDS its share" in ended.stdout and "200 passed" in ended.stdout
 
 
+@pytest.mark.smoke
+def test_unused_exemption_fails(build):
+    """A single node installs no Raft snapshot, so no outcome is unknown."""
+    command = [build + "/test/sim/simulator", "--without=changes", "--members", "1", "--ops", "5", "--seeds", "400", "--jobs", "1"]
+    ended = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+    assert ended.returncode == 1 and "UNUSED" in ended.stdout and "400 passed" in ended.stdout
+
+
 @pytest.mark.parametrize("seeds", seed_ranges(2000, smoke=500, slow=4000, long=100000))
 def test_archive(build, run_tap, seeds):
     run_tap(build + "/test/sim/archive_simulator", *arguments(seeds))

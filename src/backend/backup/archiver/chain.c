@@ -123,19 +123,24 @@ entries_conflict(LogPoint a, LogPoint b)
 			term_untagged(a.term) == term_untagged(b.term));
 }
 
-/* Returns the term of a staged entry, or 0.  Only a part with several terms is read whole. */
-static uint64_t
-chain_staged_term(const Destination *place, uint64_t index)
+/* Returns the last staged entry up to `index`, or the term 0.  A Raft snapshot leaves a gap there. */
+static LogPoint
+chain_staged_entry(const Destination *place, uint64_t index)
 {
 	Storage staging = place->settings->staging;
 	Archive reader = {.catalog = &(Catalog){.storage = &staging}};
-	PartCursor cursor = {.archive = &reader, .from_index = index};
+	PartCursor cursor = {.archive = &reader};
 	PartHeader *head = NULL, *whole = NULL;
 	uint64_t term = 0;
 
-	if (archive_list(&reader) == RUSD_OK && part_cursor_next(&cursor) == RUSD_OK &&
-		cursor.part->first_index <= index && part_cursor_read(&cursor, false, &head) == RUSD_OK)
+	if (archive_list(&reader) == RUSD_OK)
+		for (uint32_t i = 0; i < reader.listed.count; i++)
+			if (!reader.listed.files[i].is_backup && reader.listed.files[i].first_index <= index)
+				cursor.from_index = Min(index, reader.listed.files[i].last_index);
+	if (cursor.from_index != 0 && part_cursor_next(&cursor) == RUSD_OK &&
+		part_cursor_read(&cursor, false, &head) == RUSD_OK)
 	{
+		index = cursor.from_index;
 		if (index == head->last_index || head->first_term == head->last_term)
 			term = head->last_term;
 		else if (part_cursor_read(&cursor, true, &whole) == RUSD_OK)
@@ -145,19 +150,19 @@ chain_staged_term(const Destination *place, uint64_t index)
 	free(whole);
 	part_cursor_close(&cursor);
 	archive_close(&reader);
-	return term;
+	return (LogPoint){index, term};
 }
 
 /* After a rollback, all entries since then are still staged, because nothing has been copied. */
 static bool
 chain_contradicts(const Destination *place, LogPoint archived)
 {
-	LogPoint staged = {.index = archived.index};
+	LogPoint staged = {.term = 0};
 	MemberPosition own;
 
 	place->settings->read_position(&own);
 	if (archived.index > place->sent_index)
-		staged.term = chain_staged_term(place, archived.index);
+		staged = chain_staged_entry(place, archived.index);
 	return entries_conflict(archived, own.applied) || entries_conflict(archived, staged);
 }
 
@@ -174,13 +179,13 @@ chain_has_forked(const Destination *place)
 static bool
 chain_has_lost_track(const Destination *place, const ArchivedFiles *listed)
 {
-	LogPoint end = place->view->chain.end, next = {.index = place->sent_index + 1};
+	LogPoint end = place->view->chain.end, next;
 	const char *refused_id = strchr(listed->refusal, '-');
 	MemberPosition own;
 
 	if (place->view->chain.is_own || end.index == 0 || end.index > place->sent_index)
 		return false;
-	next.term = chain_staged_term(place, next.index);
+	next = chain_staged_entry(place, place->sent_index + 1);
 	place->settings->read_position(&own);
 	return entries_conflict(end, next) ||
 		   (place->has_skipped && end.term != next.term && end.term != own.applied.term &&

@@ -9,6 +9,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -409,6 +410,24 @@ def test_idle_original_outlives_its_clone(site, top):
     original.put(b"key-later")
 
 
+def test_drill_blocks_no_restore_of_a_copy(site):
+    """The drill writes last, and its files have the later times."""
+    original = started(site, RESTORE)
+    archived(original.seed, original.put(b"key"))
+    drill = site(1, "--initial-cluster-token=restored")
+    restore_by_hand(drill, *drill.remote)
+    drill.begin(1)
+    original.backed_up(2)
+    own, other = original.histories()
+    wait_until(lambda: any(original.archive.glob("seen-%s-%s" % (own.name[9:], other.name))), "the drill is seen", every=0.1)
+    original.lose_all()
+    archived(drill.seed, drill.put(b"key-drill"))
+    drill.seed.stop()
+    for path in own.iterdir():
+        os.utime(path, (0, 0))
+    assert original.come_back()[0] == [b"key"]
+
+
 def test_snapshot_file_names_its_history(site, top):
     """The bucket then loses the record, and the old volume returns while reads fail."""
     pods = started(site)
@@ -455,8 +474,11 @@ def test_successor_with_another_token(site):
     archived(pods.seed, pods.put(b"key-later"))
     pods.seed.flags.pop()
     pods.lose_all()
-    pods.launch(pods.seed)
     first, second = pods.histories()
+    # As after its return from other storage.
+    for path in first.iterdir():
+        os.utime(path, (time.time() + 3600,) * 2)
+    pods.launch(pods.seed)
     moved = second.with_name(second.name[:8] + first.name[8:-16] + second.name[-16:])
     waits(pods.seed, moved.name + "` to move it")
     choose(pods, moved)

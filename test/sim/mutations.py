@@ -53,10 +53,7 @@ def test_by_archive_simulator(build, name, where):
 def test_by_pinned_seed(build, name, where):
     """The seed passes, and fails with the mutation.  A change of timing can end that: pin another seed then."""
     mode, seed, ops = re.fullmatch(r"(\w+)@(\d+)(?:,(\d+))?", where).groups("100")
-    if mode == "archive":
-        command = [build + "-faults/test/sim/archive_simulator", "--first", seed, "--seeds", "1"]
-    else:
-        command = [build + "-faults/test/sim/simulator", "--" + mode, "--seed", seed, "--ops", ops]
+    command = [build + "-faults/test/sim/simulator", "--" + mode, "--seed", seed, "--ops", ops]
     intact, mutated = run(command), run(command + ["--fault", name])
     assert intact.returncode == 0, intact.stdout
     assert mutated.returncode == 1 and "seed %s: VIOLATION" % seed in mutated.stdout

@@ -125,9 +125,12 @@ objects_put(Objects *objects, const char *directory, Object object)
 	Check(objects->count < OBJECTS_MAX && strlen(directory) < sizeof(object.directory));
 	memcpy(object.directory, directory, strlen(directory) + 1);
 	object.stored_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;
-	*(there != NULL ? there : &objects->items[objects->count++]) = object;
 	if (objects == &world.bucket)
+	{
 		oracle_note_upload(&object);
+		object.stored_ns -= object.stored_ns % world.resolution_ns;
+	}
+	*(there != NULL ? there : &objects->items[objects->count++]) = object;
 	note_change(objects, &object, "stores");
 }
 
@@ -138,6 +141,43 @@ objects_remove(Objects *objects, Object *object)
 		return;
 	note_change(objects, object, "removes");
 	*object = objects->items[--objects->count];
+}
+
+static int
+compare_paths(const void *left, const void *right)
+{
+	const Object *a = left, *b = right;
+	int order = strcmp(*a->directory != '\0' ? a->directory : a->name,
+					   *b->directory != '\0' ? b->directory : b->name);
+
+	return order != 0 ? order : strcmp(a->name, b->name);
+}
+
+void
+objects_renew_times(Objects *objects, SimRandom *random)
+{
+	uint64_t now_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;
+	uint64_t kind = sim_below(random, 4), count = objects->count;
+	uint64_t resolution_ns = sim_percent(random, 30) ? 60 * NS_PER_S : NS_PER_S;
+	const Object *returned;
+
+	if (count == 0)
+		return;
+	qsort(objects->items, count, sizeof(Object), compare_paths);
+	returned = &objects->items[sim_below(random, count)];
+	for (uint64_t i = 0; i < count; i++)
+	{
+		Object *object = &objects->items[i];
+
+		if (kind < 3)
+			object->stored_ns = now_ns - (kind == 0   ? count - i
+										  : kind == 1 ? i
+													  : sim_below(random, count)) *
+											 NS_PER_S;
+		else if (strcmp(object->directory, returned->directory) == 0)
+			object->stored_ns = now_ns;
+		object->stored_ns -= object->stored_ns % resolution_ns;
+	}
 }
 
 /* ---- the back end ---- */

@@ -168,6 +168,10 @@ files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
 	restored.state = replay.state;
 	restored.revision = archive->revision;
 	restored.highest_revision = archive->highest_revision;
+	restored.question = archive->question;
+	for (uint32_t i = 0; i < catalog->history_count; i++)
+		if (catalog->histories[i].is_current)
+			restored.own_id = catalog->histories[i].id;
 	memcpy(restored.message, archive->message, sizeof(restored.message));
 	archive_close(archive);
 	return restored;

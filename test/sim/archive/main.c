@@ -147,6 +147,8 @@ run_seed(uint64_t seed)
 	world.settings.interval_ns = percent(60) ? (30 + below(90)) * NS_PER_S : 0;
 	world.settings.keep = (uint32_t) below(3);
 	world.settings.keep_bytes = (percent(30) ? 64 : 10240) * MIB;
+	world.resolution_ns = NS_PER_S;
+	world.copy_random.state = ~seed;
 	world.volume_bytes = (percent(50) ? 400 : 10240) * MIB;
 	world.write_percent = (uint32_t) below(percent(30) ? 100 : 15);
 	world.heavy_percent = percent(40) ? 80 : 0;

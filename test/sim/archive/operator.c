@@ -129,6 +129,7 @@ restore_now(const char *token, RestoreTarget target, ArchivePurpose purpose)
 	restored = files_restore(&catalog, target, purpose, NULL);
 	catalog_free(&catalog);
 	oracle_check_target(token, target, &restored);
+	check_copy(token, target, purpose, &restored);
 	return restored;
 }
 
@@ -151,7 +152,7 @@ draw_target(void)
 #define STEPS(X) \
 	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(OUTAGE) \
 	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) \
-	X(MOVE) X(MISTAKE) X(SETTINGS) X(FILL_BUCKET) X(DELETE_STAGED) \
+	X(MOVE) X(MISTAKE) X(SETTINGS) X(FILL_BUCKET) X(DELETE_STAGED) X(COPY_BUCKET) \
 	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
 /* clang-format on */
 #define AS_SYMBOL(name) STEP_##name,
@@ -401,6 +402,11 @@ take_step(Step step)
 	}
 	else if (step == STEP_FILL_BUCKET)
 		world.bucket_bytes = objects_weight(&world.bucket) + below(48 * MIB);
+	else if (step == STEP_COPY_BUCKET)
+	{
+		objects_renew_times(&world.bucket, &world.random);
+		world.needs_check = true;
+	}
 	else if (step == STEP_CHOOSE && some.directory[0] != '\0')
 		(void) choose(some.directory);
 	else if (step == STEP_LOSE && world.bucket.count > 0)

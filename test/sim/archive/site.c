@@ -139,6 +139,7 @@ site_tick(Site *site)
 	}
 	if (site->leader == NULL)
 		return;
+	oracle_note_running(site);
 	if (site->leader->mistake != MISTAKE_NONE)
 		world.histories[cluster->history.id].escaped_ns = world.now_ns;
 	for (uint32_t i = 0; i < cluster->size; i++)

@@ -174,6 +174,7 @@ struct Site
 	Member members[SITE_MEMBERS];
 	Member *leader;
 	uint64_t led_ns, part_ns;
+	uint64_t hindered_ns; /* when its leader could last not check the bucket */
 	uint32_t requests;
 	Task seed; /* an automatic restore */
 	RestoreTarget target;
@@ -187,12 +188,13 @@ typedef struct History
 	Writes origin, latest;
 	int64_t origin_revision;
 	uint64_t further_index; /* of the last entry that an archiver has asked for */
-	/* For each token: its directory's first upload, and its last file, heartbeat or choice. */
+	/* For each token: its directory's first upload, and its last file, marker or choice. */
 	uint64_t began_ns[2], stored_ns[2];
-	uint64_t marked_ns;  /* each member may create its directory again */
+	uint64_t opened_ns[2]; /* when a member or a choice last created a directory */
+	uint64_t watched_ns[2],
+		chosen_at_ns[2]; /* it has run for a whole check since; its last choice */
 	uint64_t named;      /* a bit for each history that its restore has passed over */
 	uint64_t escaped_ns; /* when it last had a leader with wrong flags */
-	bool follows_files;  /* its parent had some when it began to upload */
 	bool has_joiners;    /* after an automatic restore; they cannot store the record */
 	bool is_recorded;    /* by its first member */
 	bool has_branches;   /* its volumes were rolled back at some time */
@@ -224,6 +226,8 @@ typedef struct Restored
 	uint64_t history_id;
 	Lineage lineage;
 	int64_t highest_revision;
+	ArchiveQuestion question;
+	uint64_t own_id; /* the token's only current history, or 0 */
 	char message[ARCHIVE_MESSAGE_BYTES];
 } Restored;
 
@@ -242,9 +246,11 @@ typedef struct World
 	bool may_need_choice;   /* clusters have overlapped, or archived writes were left behind */
 
 	Objects bucket;
-	Objects elsewhere;     /* the path that a member has by mistake */
-	uint64_t uploads;      /* of files, so far */
-	uint64_t bucket_bytes; /* its capacity */
+	Objects elsewhere;      /* the path that a member has by mistake */
+	uint64_t uploads;       /* of files, so far */
+	uint64_t bucket_bytes;  /* its capacity */
+	uint64_t resolution_ns; /* of its times */
+	SimRandom copy_random;  /* for checks, which must not change the run */
 	Weather weather;
 	uint64_t weather_ns;
 	bool has_lost; /* objects, which members may not have noticed */
@@ -290,6 +296,8 @@ extern Objects objects_copy(const Objects *objects);
 extern Object *objects_find(const Objects *objects, const char *directory, const char *name);
 extern void objects_put(Objects *objects, const char *directory, Object object);
 extern void objects_remove(Objects *objects, Object *object);
+/* As after a copy in some order, or the return of one directory from other storage. */
+extern void objects_renew_times(Objects *objects, SimRandom *random);
 
 /* files.c */
 extern Object file_part(const Cluster *cluster, uint64_t first, uint64_t last);
@@ -319,15 +327,20 @@ extern Writes archived_writes(uint64_t history_id, const char *token);
 /* The same, in directories with this token and history that have a backup. */
 extern Writes backed_up_writes(const char *directory);
 extern bool has_promise(const char *token);
+extern bool descends_from(uint64_t id, uint64_t ancestor);
 extern void check_member(Member *member, ArchiveHold previous);
 extern void check_election(const Site *site);
 extern void check_no_owner(const Site *site, uint64_t watched_ns);
+extern void check_copy(const char *token, RestoreTarget target, ArchivePurpose purpose,
+					   const Restored *original);
 extern void check_bucket(void);
 
 /* oracle.c */
 extern void oracle_note_upload(const Object *object);
 /* The newest history has just begun, with the state after this entry of its parent. */
 extern void oracle_note_history(uint64_t index);
+/* The site has a leader. */
+extern void oracle_note_running(Site *site);
 /* The writes that a restore of this history must have, unless they were given up. */
 extern Writes oracle_owed_writes(const char *token, uint64_t id);
 extern void oracle_check_target(const char *token, RestoreTarget target, const Restored *restored);

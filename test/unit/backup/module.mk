@@ -1,5 +1,7 @@
 UNIT_TESTS += test_archive
 test_archive_EXTRA := test/unit/fixtures/bolt_fixture.o test/unit/fixtures/part_fixture.o
+UNIT_TESTS += test_lineage
+test_lineage_EXTRA := test/unit/fixtures/part_fixture.o
 UNIT_TESTS += test_archiver
 test_archiver_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
 UNIT_TESTS += test_import

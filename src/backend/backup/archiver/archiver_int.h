@@ -263,6 +263,7 @@ typedef struct ArchiveView
 	bool is_replaced;         /* up to its end */
 	uint64_t pulse;           /* see catalog_pulse() */
 	uint32_t quiet_checks;    /* since that has changed */
+	uint64_t outrun_ns;       /* since when another token's directory is ahead of this leader */
 	bool was_refused;         /* a copy of this history has left its refusal */
 	bool is_shared;           /* another member had stored the last parts */
 	bool was_read_back;       /* since the last check */

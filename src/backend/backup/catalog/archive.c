@@ -380,6 +380,7 @@ check_other_tokens(Archive *archive, CatalogHistory **current)
 	CatalogHistory *successor = verdict.successor;
 
 	*current = verdict.furthest;
+	archive->question = successor != NULL ? ASKS_SUCCESSOR : ASKS_NOTHING;
 	if (successor != NULL && lineage_stand_in(catalog, successor) == NULL)
 		return advise_choice(
 			archive,
@@ -432,6 +433,7 @@ find_current_history(Archive *archive, CatalogHistory **current)
 		if (own->token == catalog->token && (source = lineage_stand_in(catalog, own)) != NULL &&
 			source->id == own->id && lineage_replacer(catalog, own, BY_OWN_TOKEN) == NULL)
 			*current = own;
+	archive->question = count > 1 && given == NULL ? ASKS_HISTORY : ASKS_NOTHING;
 	if (count > 1 && given != NULL)
 		*current = given;
 	else if (count > 1)
@@ -531,7 +533,7 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, CatalogHisto
 		*source = history;
 		/* The walk must only go back, or it might never end. */
 		if (status == RUSD_END && parent != NULL && parent->id != history->id &&
-			(twin = tokens_furthest(catalog, parent)) < history)
+			(twin = tokens_judge(catalog, parent).furthest) < history)
 			parent = twin;
 		/* A given backup may belong to any history. */
 		history = parent == NULL && archive->file != NULL && history > catalog->histories
@@ -580,6 +582,7 @@ check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *
 		FAULT(archive_revision_unchecked) ||
 		(rival = revision_find_rival(catalog, current, source, archive->target.revision)) == NULL)
 		return RUSD_OK;
+	archive->question = ASKS_TARGET;
 	archive_show_histories(archive);
 	if (!revision_has_backup(catalog, rival, archive->target.revision))
 		return archive_fail(

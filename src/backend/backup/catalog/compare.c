@@ -155,22 +155,20 @@ read_term(Archive *reader, uint64_t index, bool *resumes)
 
 /* By Raft's log matching property, an index and its tagged term identify all earlier entries. */
 LogMatch
-directories_match(Catalog *catalog, const CatalogHistory *a, const CatalogHistory *b,
-				  uint64_t *index)
+directories_match(Catalog *catalog, const CatalogHistory *a, const CatalogHistory *b)
 {
 	Archive one = {.catalog = catalog}, other = {.catalog = catalog};
-	uint64_t terms[2] = {0, 0};
+	uint64_t terms[2] = {0, 0}, index = 0;
 	bool resumes = false;
 
-	*index = 0;
 	if (archive_enter(&one, a->name) == RUSD_OK && archive_enter(&other, b->name) == RUSD_OK)
-		*index = Min(one.listed.wal_end, other.listed.wal_end);
+		index = Min(one.listed.wal_end, other.listed.wal_end);
 	else
 		catalog->is_incomplete = true;
-	if (*index != 0)
+	if (index != 0)
 	{
-		terms[0] = read_term(&one, *index, &resumes);
-		terms[1] = read_term(&other, *index, &resumes);
+		terms[0] = read_term(&one, index, &resumes);
+		terms[1] = read_term(&other, index, &resumes);
 	}
 	archive_close(&one);
 	archive_close(&other);

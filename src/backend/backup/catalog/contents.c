@@ -82,8 +82,6 @@ archived_add(void *files, const StorageEntry *entry)
 	}
 	if (strncmp(entry->name, HISTORY_OWNER, strlen(HISTORY_OWNER)) == 0)
 		found->owner_id = strtoull(entry->name + strlen(HISTORY_OWNER), NULL, 16);
-	if (found->began_ns == 0 || entry->stored_ns < found->began_ns)
-		found->began_ns = entry->stored_ns;
 	found->is_chosen |= strcmp(entry->name, ARCHIVE_CHOSEN) == 0;
 	if (!archived_parse(entry, &file))
 	{

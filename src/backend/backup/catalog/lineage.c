@@ -61,18 +61,16 @@ lineage_follows(const Catalog *catalog, const CatalogHistory *later, const Catal
 			lineage_next_entry(catalog, later, earlier, &(uint32_t){0}) != NULL);
 }
 
-CatalogHistory *
-lineage_next_donor(const Catalog *catalog, const CatalogHistory *later, const Replaced *entry,
-				   CatalogHistory *previous)
+bool
+lineage_is_inherited(const Catalog *catalog, const CatalogHistory *later, const Replaced *entry)
 {
 	const Replaced *its;
 
-	for (CatalogHistory *other = previous != NULL ? previous + 1 : catalog->histories;
-		 other < later; other++)
+	for (const CatalogHistory *other = catalog->histories; other < later; other++)
 		for (uint32_t at = 0; (its = lineage_next_entry(catalog, other, NULL, &at)) != NULL;)
 			if (memcmp(its, entry, sizeof(*entry)) == 0 && lineage_follows(catalog, later, other))
-				return other;
-	return NULL;
+				return true;
+	return false;
 }
 
 /* Members use the previous directory of their history until they notice the next. */
@@ -103,7 +101,7 @@ has_moved(Catalog *catalog, const CatalogHistory *chosen, CatalogHistory *other)
 													 catalog_measure(catalog, other)->end.index))
 			return false;
 	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, chosen, other, &at)) != NULL;)
-		if (lineage_next_donor(catalog, chosen, entry, NULL) == NULL)
+		if (!lineage_is_inherited(catalog, chosen, entry))
 			return true;
 	return false;
 }
@@ -271,7 +269,7 @@ lineage_mark_current(Catalog *catalog)
 static bool
 shares_log(Catalog *catalog, const CatalogHistory *history, const CatalogHistory *furthest)
 {
-	LogMatch match = directories_match(catalog, history, furthest, &(uint64_t){0});
+	LogMatch match = directories_match(catalog, history, furthest);
 
 	return match == LOGS_AGREE || (match == LOGS_UNKNOWN && !history->is_chosen &&
 								   !furthest->is_chosen && !catalog->is_incomplete);
@@ -300,15 +298,17 @@ lineage_pending_target(Catalog *catalog, CatalogHistory *parent)
 {
 	CatalogHistory *child = lineage_replacer(catalog, parent, BY_OWN_TOKEN | BY_EMPTY);
 	CatalogHistory *source = lineage_stand_in(catalog, parent);
-	const Replaced *entry;
+	const Replaced *entry, *last = NULL;
 
 	if (child == NULL || source == NULL || !lineage_replaces(catalog, child, source))
 		return 0;
-
+	/* Its own entry reaches further than inherited ones, which a listing may put first. */
 	for (uint32_t at = 0; (entry = lineage_next_entry(catalog, child, parent, &at)) != NULL;)
-		if (lineage_covers(catalog, entry, parent))
-			return entry->revision;
-	return 0;
+		if ((last == NULL || entry->up_to.index > last->up_to.index ||
+			 (entry->up_to.index == last->up_to.index && entry->revision > last->revision)) &&
+			lineage_covers(catalog, entry, parent))
+			last = entry;
+	return last != NULL ? last->revision : 0;
 }
 
 /* ---- writing records ---- */

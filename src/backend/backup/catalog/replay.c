@@ -146,6 +146,7 @@ replay_entry_after_time(PartReplay *replay, const WalRecordHeader *record)
 		archive->target.wall_ms <= archive->stop_ms + LAST_SECOND_MS ||
 		FAULT(archive_time_unchecked))
 		return RUSD_OK;
+	archive->question = ASKS_TARGET;
 	return archive_fail(archive, RUSD_INVALID, "",
 						"the target time is ambiguous, because the writes next to it have no "
 						"recorded times, so it is at a revision from %" PRId64 " to %" PRId64

@@ -368,7 +368,7 @@ has_same_log(Catalog *catalog, const CatalogHistory *directory, const CatalogHis
 {
 	return furthest != NULL && !directory->was_refused &&
 		   directory->end.index <= furthest->end.index &&
-		   directories_match(catalog, directory, furthest, &(uint64_t){0}) != LOGS_DIFFER;
+		   directories_match(catalog, directory, furthest) != LOGS_DIFFER;
 }
 
 /* Goes back from the furthest directory, as a restore does, and then puts the ranges in order. */

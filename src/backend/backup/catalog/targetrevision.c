@@ -31,7 +31,7 @@ find_origin(Catalog *catalog, uint64_t id, CatalogHistory **source)
 		for (uint32_t at = 0; (entry = lineage_next_entry(catalog, first, other, &at)) != NULL;)
 		{
 			/* Members that were restored one by one have recorded different ends. */
-			if (lineage_next_donor(catalog, first, entry, NULL) != NULL ||
+			if (lineage_is_inherited(catalog, first, entry) ||
 				(*source == other && entry->up_to.index >= origin->up_to.index))
 				continue;
 			origin = entry;
@@ -110,7 +110,7 @@ differs_at(Catalog *catalog, CatalogHistory *source, CatalogHistory *other, int6
 			   find_writer(catalog, source->id, revision, NULL) !=
 				   find_writer(catalog, other->id, revision, NULL);
 	/* After a rollback of all volumes, one history has two branches. */
-	match = directories_match(catalog, source, other, &(uint64_t){0});
+	match = directories_match(catalog, source, other);
 	return match == LOGS_DIFFER || (match == LOGS_UNKNOWN && other < source && other->was_refused);
 }
 

@@ -149,6 +149,8 @@ archive_find_time(Archive *archive, uint64_t begin)
 	if (status != RUSD_END)
 		return status;
 	if (search.rewind_ms > CLOCK_SKEW_MAX_MS && search.revision != search.last_revision)
+	{
+		archive->question = ASKS_TARGET;
 		return archive_fail(archive, RUSD_INVALID, "",
 							"the target time is ambiguous because of clock skew, first at revision "
 							"%" PRId64 " and last at revision %" PRId64
@@ -156,6 +158,7 @@ archive_find_time(Archive *archive, uint64_t begin)
 							search.revision, search.last_revision,
 							archive_advise_revision(ADVICE_BUFFER, archive, search.revision),
 							archive_advise_revision(ADVICE_BUFFER, archive, search.last_revision));
+	}
 	if (search.part.last_index != 0)
 		return find_stop_index(archive, &search.part, begin);
 	return fault_raise(&fault, archive);

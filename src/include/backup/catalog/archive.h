@@ -33,6 +33,15 @@ typedef enum ArchivePurpose
 	PURPOSE_REHEARSAL   /* also fails instead of replacing a faulty backup by an older one */
 } ArchivePurpose;
 
+/* Why an archive that is intact needs an operator's decision. */
+typedef enum ArchiveQuestion
+{
+	ASKS_NOTHING,
+	ASKS_HISTORY,   /* several are current */
+	ASKS_SUCCESSOR, /* another token may have one */
+	ASKS_TARGET     /* it names two states */
+} ArchiveQuestion;
+
 /* A backup whose blocks are fetched as the bolt reader needs them. */
 typedef struct BackupFile
 {
@@ -84,6 +93,7 @@ struct Archive
 	int64_t revision;
 
 	char message[ARCHIVE_MESSAGE_BYTES];
+	ArchiveQuestion question; /* in the message */
 	bool needs_later_version; /* the message is about a part that only a later version reads */
 };
 

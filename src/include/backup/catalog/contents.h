@@ -42,7 +42,6 @@ typedef struct ArchivedFiles
 	bool has_wrapped;
 	bool is_chosen;                /* it has ARCHIVE_CHOSEN */
 	uint64_t stored_ns;            /* of the file that was stored last */
-	uint64_t began_ns;             /* of the first file of any kind */
 	char refusal[PART_NAME_BYTES]; /* the name of the newest ARCHIVE_REFUSED file, or "" */
 	uint64_t refused_ns;
 	uint64_t owner_id; /* in the name of a HISTORY_OWNER file, or 0 */

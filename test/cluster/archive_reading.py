@@ -362,7 +362,7 @@ def test_large_restore_from_s3(program: str, top: pathlib.Path, bucket: str) -> 
             index = number(ctl(node, "endpoint", "status", "-w", "json"), "raftAppliedIndex")
             # The command drops the backups that would shorten the replay.
             node.stop()
-            node.flags += ["--archive-timeout=1s", "--archive-command=case %%f in *.part) cp %%p %s/.next && mv %s/.next %s/%%f;; esac" % (flat, flat, flat)]
+            node.flags += ["--archive-timeout=1s", "--archive-command=name=%%f; case $name in *.part) cp %%p %s/.next && mv %s/.next %s/${name#*_};; esac" % (flat, flat, flat)]
             node.start()
             fill(node, volume_mib + 16, mib * 32, 7800)
             archive_up_to_now(node, str(flat))

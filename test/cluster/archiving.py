@@ -6,8 +6,10 @@ from __future__ import annotations
 
 import glob
 import os
+import re
 import shutil
 import signal
+import subprocess
 import tempfile
 import time
 
@@ -16,7 +18,7 @@ import pytest
 from archive import QUICK, Archive, kill, restored
 from cluster import Cluster
 from disk_full import tmpfs
-from node import Client, Node, check, children_of, wait_until
+from node import PATIENCE, Client, Node, check, children_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -40,6 +42,17 @@ def keys_of(node: Node) -> list[bytes]:
         return [kv.key for kv in client.range(b"\0", b"\0").kvs]
     finally:
         client.close()
+
+
+def pasted(ctl: str, message: str, words: str, **values: str) -> subprocess.CompletedProcess:
+    """Runs the last command with these words that a message prints, which must succeed."""
+    command = re.findall(r'[`"]((?:\w+= )?rusdctl %s[^`"]*)' % words, message)[-1]
+    for placeholder, value in values.items():
+        command = re.sub(r"\b%s\b" % placeholder, value, command)
+    done = subprocess.run(["bash", "-c", command], capture_output=True, text=True, timeout=PATIENCE,
+                          env={**os.environ, "PATH": os.path.dirname(os.path.abspath(ctl)) + ":" + os.environ["PATH"]})
+    check(done.returncode == 0, "%s: %s" % (command, done.stderr))
+    return done
 
 
 def reports(node: Node, *names: str) -> None:
@@ -169,7 +182,7 @@ def test_forgotten_flag(program: str, ctl: str) -> None:
 
 
 def test_other_histories(program: str, ctl: str) -> None:
-    """A copy of the data directory and a restored cluster keep the old flags.  Both stop, and a restore warns of them."""
+    """A copy of the data directory and a restored cluster keep the old flags.  Both stop, and a restore fails until their writes are given up."""
     with Node(program, start=False) as node, Node(program, start=False) as other:
         archive = Archive(ctl, os.path.join(node.directory, "archive"))
         node.flags = other.flags = ["--archive-dir=" + archive.place, "--backup-interval=1h", "--backup-keep=1", *QUICK]
@@ -186,8 +199,11 @@ def test_other_histories(program: str, ctl: str) -> None:
         for name, warns in (("copy", False), ("restored", True)):
             if warns:
                 shutil.rmtree(other.data)
-                said = archive.restore(other).stderr
-                check("may not be the latest state" in said and '"revision": %d, "time-reached": "2' % revision in said, said)
+                done = archive.restore(other)
+                check(done.returncode == 1 and "may not be the latest state" in done.stderr and not os.path.exists(other.data), done.stderr)
+                check(archive.run("changes").returncode == 0 and archive.run("list").returncode == 0, "the listings only warn")
+                said = pasted(ctl, done.stderr, "snapshot restore").stderr
+                check('"revision": %d,' % revision in said, said)
             other.start()
             put(other, name.encode())
             reports(other, "archive-stopped")
@@ -199,6 +215,56 @@ def test_other_histories(program: str, ctl: str) -> None:
         os.mkdir(archive.place)
         reports(other)
         wait_until(lambda: archive.files(".db"), "the new archive gets a backup", every=0.1)
+
+
+@pytest.mark.parametrize("flag", ["--archive-dir={}", "--archive-command=cp %p {}"])
+def test_first_backup_needs_no_schedule(program: str, ctl: str, flag: str) -> None:
+    with Node(program, start=False) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        node.flags = [flag.format(archive.place), *QUICK]
+        node.start()
+        put(node, b"a")
+        archive.wait_for("a")
+        node.stop()
+        with restored(archive, program) as copy:
+            assert keys_of(copy) == [b"a"]
+
+
+@pytest.mark.parametrize("command", ["test -f {0}/%f || cp %p {0}/%f", "cp %p {0}"])
+def test_command_outlasts_restores(program: str, ctl: str, command: str) -> None:
+    """[archive-21] Each restored or forced cluster keeps the command."""
+    with Node(program, start=False) as node:
+        archive = Archive(ctl, os.path.join(node.directory, "archive"))
+        node.flags = ["--archive-command=" + command.format(archive.place), *QUICK]
+
+        def save(*keys: str) -> int:
+            node.start()
+            revision, *_ = (put(node, key.encode()) for key in keys)
+            archive.wait_for(keys[-1])
+            node.stop()
+            return revision
+
+        def restore(token: str, *flags: str) -> None:
+            shutil.rmtree(node.data)
+            done = archive.restore(node, "--initial-cluster-token=" + token, *flags)
+            check(done.returncode == 0, done.stderr)
+        target = save("a", "mistake", "more")
+        restore("second", "--to-revision=%d" % (target + 1))
+        save("wrong")
+        restore("third", "--to-revision=%d" % target)
+        save("b")
+        node.flags.append("--force-new-cluster")
+        save("c")
+        with restored(archive, program) as copy:
+            assert keys_of(copy) == [b"a", b"b", b"c"]
+        check(archive.run("list").stdout.count(": current") == 1 and archive.run("rehearse").returncode == 0, archive.run("list").stdout)
+
+        # An empty cluster replaces nothing.
+        shutil.rmtree(node.data)
+        node.flags.pop()
+        save("unrelated")
+        shutil.rmtree(node.data)
+        check("several histories are current" in archive.restore(node).stderr, "the restore asks")
 
 
 def test_unmounted(program: str, ctl: str) -> None:

@@ -12,6 +12,7 @@ import time
 import pytest
 
 import recovery
+from archiving import pasted
 from auto import AUTO, Pods, lose_volume, page, waits
 from node import PATIENCE, error_of, wait_until
 from recovery import RESTORE, content, started
@@ -197,11 +198,86 @@ def test_unused_target_is_reported(site):
     reports(pods.seed, "restore-target-unused")
     pods.come_back()
     reports(pods.seed, "restored")
-    pods.backed_up(2)
-    pods.save(b"key-2")
     assert not has(pods.seed, "restore-target-unused")
-    assert pods.come_back()[0] == [b"key-1", b"key-2"]
-    reports(pods.seed, "restore-target-unused")
+
+
+def test_seed_lacks_the_target(site):
+    pods = started(site, RESTORE, count=2)
+    target = "--restore-to-revision=%d" % pods.save(b"key-1")
+    pods.save(b"key-mistake")
+    pods.lose_all()
+    pods.all[1].flags.append(target)
+    pods.launch(*pods.all)
+    for m in pods.all:
+        waits(m, "#targets-differ")
+    pods.seed.stop()
+    pods.seed.flags.append(target)
+    pods.launch(pods.seed)
+    pods.settle()
+    assert pods.state()[0] == [b"key-1"]
+
+
+def test_owner_on_storage_without_times(site):
+    production = started(site, RESTORE)
+    staging, program = site(1, RESTORE), production.top / "timeless"
+    program.write_text('#!/bin/bash\nset -o pipefail\n[ "$1" = lsf ] || exec rclone "$@"\nrclone "$@" | sed "s/^[^;]*;/2026-01-01 00:00:00;/"\n')
+    program.chmod(0o755)
+    staging.seed.flags.append("--rclone-program=%s" % program)
+    staging.launch(staging.seed)
+    waits(staging.seed, "#owner-alive")
+    assert not list(production.archive.glob("restored-*"))
+
+
+def test_machines_are_restored_in_turn(site):
+    """The last one finds its cluster in the bucket, and joins as the error says."""
+    pods = started(site)
+    pods.save(b"key-1")
+    pods.lose_all()
+    pods = site(3, "--initial-cluster-state=existing", "--initial-cluster-token=second")
+    for m in pods.all[:2]:
+        assert restore_member(pods, m).returncode == 0
+    pods.launch(*pods.all[:2])
+    pods.backed_up(2)
+    ended = restore_member(pods, pods.all[2])
+    assert ended.returncode == 1
+    wait_until(lambda: pods.ctl("member", "list").returncode == 0, "the cluster serves")
+    for words in "member remove", "member add":
+        wait_until(lambda: error_of_paste(pods, ended.stderr, words) is None, words, every=1)  # noqa: B023
+    pods.launch(pods.all[2])
+    wait_until(lambda: page(pods.all[2], "/readyz")[0] == 200, "the member has joined")
+
+
+def test_last_machine_is_restored_before_the_first_backup(site):
+    pods = started(site)
+    target = pods.save(b"key-1")
+    pods.save(b"key-mistake")
+    pods.lose_all()
+    pods = site(3, "--initial-cluster-state=existing", "--initial-cluster-token=second")
+    pods.hold("ignore-times")
+    for m in pods.all[:2]:
+        assert restore_member(pods, m, "--to-revision=%d" % target).returncode == 0
+    pods.launch(*pods.all[:2])
+    wait_until(lambda: list(pods.archive.glob("00000002-*/lineage")), "the restored cluster has a directory")
+    ended = restore_member(pods, pods.all[2], "--to-revision=%d" % target)
+    assert ended.returncode == 0, ended.stderr
+    pods.launch(pods.all[2])
+    wait_until(lambda: page(pods.all[2], "/readyz")[0] == 200, "the member has joined")
+
+
+def restore_member(pods, member, *flags):
+    urls = {m.name: "http://127.0.0.1:%d" % m.peer for m in pods.all}
+    return pods.offline("restore", "--data-dir=" + member.data, "--name=" + member.name, "--initial-advertise-peer-urls=" + urls[member.name],
+                        "--initial-cluster=" + ",".join(map("=".join, urls.items())), "--initial-cluster-token=second", *flags)
+
+
+def error_of_paste(pods, message, words):
+    """A change of members waits until the others have been connected for 5 s."""
+    try:
+        pasted(pods.program, message, words, OTHER_MEMBER=pods.seed.endpoint)
+    except AssertionError as error:
+        assert "unhealthy cluster" in str(error) or "not enough started" in str(error)
+        return error
+    return None
 
 
 @pytest.fixture
@@ -250,6 +326,28 @@ def test_standby_stays_a_standby(site, primary, is_in_backup):
     standby.put(b"key-4")
     standby.login = []
     assert "user name is empty" in error_of(standby.put, b"key-5")[1]
+
+
+def test_standby_restored_within_its_first_copy(site, primary):
+    copied = [json.loads(primary.must("put", "-w", "json", key, "value"))["header"]["revision"] for key in ("key-1", "key-2")][-1]
+    standby = started(site, RESTORE)
+    replicate(primary, standby, "key-3")
+    standby.lose_all()
+    standby.seed.flags.append("--restore-to-revision=%d" % copied)
+    standby.launch(standby.seed)
+    waits(standby.seed, "was restored from an archive")
+    standby.backed_up(2)
+    ended = standby.ctl("follow", "--switch", "--lost", "--user=root:secret")
+    assert ended.returncode == 1 and "snapshot restore" in ended.stderr, ended.stderr
+    standby.seed.stop()
+    url = "http://127.0.0.1:%d" % standby.seed.peer
+    pasted(standby.program, ended.stderr, "set-aside", DATA_DIR=standby.seed.data)
+    pasted(standby.program, ended.stderr, "snapshot restore", DATA_DIR=standby.seed.data, NAME="m0", PEER_URLS=url, MEMBERS="m0=" + url, NEW_TOKEN="whole")
+    standby.seed.flags[-1] = "--initial-cluster-token=whole"
+    standby.launch(standby.seed)
+    standby.login = primary.login
+    wait_until(lambda: standby.ctl("follow", "--switch", "--lost").returncode == 0, "the promotion", every=0.5)
+    assert standby.state()[0] == [b"key-1", b"key-2", b"key-3"]
 
 
 def test_promotion_after_a_restore_skips(site, primary):

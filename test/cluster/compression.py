@@ -132,8 +132,8 @@ def test_backup_larger_than_the_archive_backlog(server):
     with Node(server, start=False) as node:
         place = pathlib.Path(node.directory, "archive")
         place.mkdir()
-        # Every part succeeds, and a backup at the third attempt.
-        command = "case %f in *.db) mkdir {0}/first || mkdir {0}/second || exec cp %p {0}/%f; false;; esac".format(place)
+        # Every part succeeds, as does the first backup, and a large one at the third attempt.
+        command = "case %f in *.db) test $(wc -c <%p) -lt 67108864 && exit; mkdir {0}/first || mkdir {0}/second || exec cp %p {0}/%f; false;; esac".format(place)
         node.flags = ["--quota-backend-bytes=16MiB", "--archive-command=" + command, "--archive-timeout=1s", "--archive-keep-size=64MiB"]
         node.start()
         with connect(node) as client:
@@ -141,7 +141,7 @@ def test_backup_larger_than_the_archive_backlog(server):
                 client.put(b"k%d" % n, bytes(1 << 20))
         wait_until(lambda: node.metrics()['rusd_archive_files_total{result="archived"}'] > 0, "a part is copied", SLOW_DISK, every=0.1)
         node.stop()
-        node.flags.append("--backup-interval=1h")
+        node.flags.append("--backup-interval=1s")
         node.start()
         wait_until(lambda: any(path.stat().st_size > 64 << 20 for path in place.glob("*.db")), "the backup is copied", SLOW_DISK, every=0.1)
         check(not node.logged("discarding a file"), "a file was discarded")

@@ -14,7 +14,8 @@ import time
 
 import pytest
 
-from auto import AUTO, Pods, lose_volume, waits
+from archiving import pasted
+from auto import AUTO, Pods, lose_volume, page, waits
 from cluster import STEADY_MS
 from node import PATIENCE, Client, children_of, error_of, missing, title_of, wait_until
 from skips import last_skip
@@ -258,11 +259,17 @@ def test_target_holds_once(site):
     pods.hold()
     pods.backed_up(2)
     pods.save(b"key-2")
-    assert pods.come_back()[0] == [b"key-1", b"key-2"]
-    assert pods.seed.logged("an earlier restore has used it")
+    # An earlier choice does not confirm a forgotten target, but the one that the message prints does.
+    pods.lose_all()
+    assert pods.offline("choose", pods.histories()[-1].name).returncode == 0
+    pods.launch(pods.seed)
+    waits(pods.seed, "an earlier restore has used it: to restore the latest state, remove the target")
+    pasted(pods.program, page(pods.seed, "/conditions")[1], "snapshot choose")
+    pods.settle()
+    assert pods.state()[0] == [b"key-1"]
 
     # Another target may lie in an older history.
-    pods.backed_up(3)
+    pods.backed_up(5)
     seen = pods.state()[1].revision
     pods.seed.flags[-1] = "--restore-to-revision=%d" % last
     keys, header = pods.come_back()
@@ -289,8 +296,21 @@ def test_target_time_expires(site):
     shutil.rmtree(pods.archive)
     (pods.top / "copy").rename(pods.archive)
     os.utime(marker, (second - 7200, second - 7200))
+    pods.lose_all()
+    pods.launch(pods.seed)
+    waits(pods.seed, "more than an hour")
+    pods.seed.flags.pop()
     assert pods.come_back()[0] == [b"key-1", b"key-2"]
-    assert pods.seed.logged("more than an hour")
+
+    # A running member records that, so a copy of the bucket with new times waits too.
+    pods.seed.stop()
+    pods.seed.flags.append("--restore-to-time=" + moment)
+    pods.begin(1)
+    wait_until(lambda: list(pods.archive.glob("outlived-*")), "the age of the target is recorded")
+    pods.lose_all()
+    marker.touch()
+    pods.launch(pods.seed)
+    waits(pods.seed, "more than an hour")
 
 
 def test_never_starts_empty(site):

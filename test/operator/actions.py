@@ -27,7 +27,7 @@ from bucket import REMOTE, files_in
 from copies import INTACT, ROTTEN, writes_in
 from machine import STARTED, Keyspace, Machine, Volume, Witness, encoded
 from node import PATIENCE
-from printed import PLACEHOLDER, Printed
+from printed import PLACEHOLDER, Printed, commands_in
 from world import ARCHIVE_TIMEOUT_S, EXIT_USAGE, TARGET_FLAGS, Follower, Mark, World
 
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
@@ -637,7 +637,7 @@ class Operator:
             world.follower.close()
         if world.setup.get("standby") == "archived" and world.standby.is_empty and not world.standby.is_running:
             world.standby.settings.update({"archive-remote": tempfile.mkdtemp(dir=world.scratch), "archive-timeout": "%ds" % ARCHIVE_TIMEOUT_S})
-        world.promoted_at, world.seen_on_standby = None, 0
+        world.promoted_at, world.seen_on_standby, world.standby_is_rewound = None, 0, False
         self.start(world.standby)
         world.watch(lambda: world.standby.has_leader() and world.standby.history() and world.serving())
         follower = world.follower = Follower(world.ctl_argv([world.standby], *self._follow_words()), world.scratch)
@@ -681,6 +681,8 @@ class Operator:
         before = int(world.standby.status().get("header", {}).get("revision", 0))
         old: list[Keyspace | None] = []
         done = world.ctl([world.standby], "follow", "--lost", "--switch", about=world.standby) if option else self._switch_over(old)
+        if world.standby_is_rewound and "copy of the source cluster is not complete" in done.stdout:
+            self._restore_whole_copy(done.stdout)
         if done.returncode != 0 or was_serving:
             return
         if not option:
@@ -693,6 +695,24 @@ class Operator:
         if is_archived:
             invariants.check_revision_is_new(world)
 
+    def _restore_whole_copy(self, message: str) -> None:
+        """The target lay within the first copy.  The printed restore must yield a cluster that serves, at the latest after a promotion."""
+        world, standby = self.world, self.world.standby
+        printed = next(iter(commands_in(message, "snapshot restore")), None)
+        if not printed:
+            raise invariants.Violation("bad-advice", "no restore follows from: " + message)
+        self.set_aside(standby, commands_in(message, "set-aside")[0])
+        standby.settings["initial-cluster-token"] = token = "whole%d" % world.next_number()
+        printed = printed.filled(NAME=standby.settings["name"], PEER_URLS=standby.url, MEMBERS=standby.settings["initial-cluster"], NEW_TOKEN=token)
+        if (done := self._paste(printed, standby)).returncode != 0:
+            raise invariants.Violation("bad-advice", "%s fails: %s" % (printed.text, done.stdout))
+        world.standby_is_rewound = False
+        self.start(standby)
+        world.watch(standby.is_leader, PATIENCE)
+        if standby.store() is None and (done := world.ctl([standby], "follow", "--lost", "--switch", about=standby)).returncode != 0:
+            raise invariants.Violation("bad-advice", "after %s, the promotion fails: %s" % (printed.text, done.stdout))
+        invariants.check_revision_is_new(world)
+
     def restore_standby(self) -> None:
         """Undoes its promotion with a recovery target."""
         world, standby = self.world, self.world.standby
@@ -702,5 +722,5 @@ class Operator:
         usual = dict(standby.settings)
         standby.settings.update({"initial-cluster-state": "auto", "restore-from-archive": True, "restore-to-revision": world.promoted_at})
         self.start(standby)
-        standby.settings, world.promoted_at = usual, None
+        standby.settings, world.promoted_at, world.standby_is_rewound = usual, None, True
         world.watch(lambda: standby.is_leader() or "could not restore" in standby.conditions(), PATIENCE)

@@ -73,6 +73,9 @@ def restore(world: World, copy: str, key: str, *target: str) -> str | None:
     done = world.run_ctl([], "snapshot", "restore", *source, *target,
                          "--data-dir", proof.data, "--name=proof", "--initial-cluster=proof=" + proof.url, "--initial-cluster-token=proof",
                          "--initial-advertise-peer-urls", proof.url, environment=world.bucket and world.bucket.configure("proof", key, copy))
+    # The claim is about the writes in the archive.  Those of a cluster that it has refused are given up as advised.
+    if done.returncode != 0 and "could not archive here" in done.stdout and not target:
+        done = world.run_shell(commands_in(done.stdout, "snapshot restore")[-1].text, "proof")
     return "the restore fails: " + done.stdout.strip() if done.returncode != 0 else None
 
 

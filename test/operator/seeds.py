@@ -68,6 +68,7 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=1 state=auto archive=bucket auto-restore=yes: stage empty; crash staging; unmount m1; clock m1 behind; start m1; settle; audit; "
     "remount m1; recover m1",
     "members=1 state=auto archive=yes: schedule short; stop m1; start m1; outlast; lifecycle backups; spot-audit; recover m1",
+    "members=1 state=new standby=archived: follow; crash m1; switch lost; restore-standby; switch lost",
     "members=1 state=new standby=archived: follow; write; compare; unfollow; write; crash m1; switch lost; restore-standby; switch lost",
     "members=1 state=auto archive=yes: audit; rewind gap; rewind level; rewind time",
     "members=3 state=auto archive=bucket auto-restore=yes: mark; audit; stop m1; stop m2; stop m3; set-aside m1; set-aside m2; target revision; "

@@ -103,6 +103,7 @@ class World:
         self.in_bucket: set[int] = set()                    # the writes that it was last seen to restore
         self.owed: set[int] = set()                         # those that no choice or target may have given up since
         self.mark: Mark | None = None
+        self.standby_is_rewound = False                     # by a recovery target
         self.has_wrong_clock = False
         self.owners: set[str] = set()                       # the histories that it was seen to restore
         self.superseded: set[str] = set()                   # those that were stopped while it restored another

@@ -74,8 +74,8 @@ remote_archive_wait(pid_t child, const sigset_t *signals)
 static void
 remote_archive_record(const Catalog *catalog, bool has_succeeded)
 {
-	/* Without a token, the path is that of a single history, where no member looks. */
-	if (catalog->token != 0 &&
+	/* No member looks into the directory of a single history, or where a command copies to. */
+	if (catalog->token > COMMAND_TOKEN &&
 		!(has_succeeded ? catalog_put_marker(catalog, MARKER_REHEARSED, "") &&
 							  catalog_remove_marker(catalog, MARKER_REHEARSAL_FAILED, "")
 						: catalog_put_marker(catalog, MARKER_REHEARSAL_FAILED, "")))
@@ -147,6 +147,12 @@ remote_archive_read(Catalog *catalog, Storage *storage, const char *flag, const 
 	catalog_free(catalog);
 	if (!catalog_read(catalog, storage, token))
 		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage->message));
+	/* The files of --archive-command name no token. */
+	if (catalog->has_prefixed && !catalog->has_own_token)
+	{
+		catalog->token = COMMAND_TOKEN;
+		catalog->has_own_token = true;
+	}
 }
 
 static void
@@ -156,7 +162,9 @@ remote_archive_select(const Archive *archive, Storage *storage, const char *flag
 	const char *token = archive_token != NULL ? archive_token : archive_token_hint;
 
 	remote_archive_read(catalog, storage, flag, token);
-	if (archive_token == NULL && token != NULL && !catalog->has_own_token)
+	/* Members that were restored before this one may have begun a directory, but have no backup. */
+	if (archive_token == NULL && token != NULL && lineage_mark_current(catalog) == 0 &&
+		!catalog->is_incomplete)
 		remote_archive_read(catalog, storage, flag, token = NULL);
 	if (!catalog->has_other_token || (token != NULL && catalog->has_own_token))
 		return;

@@ -15,7 +15,7 @@
  * process (remotearchive.h), and ends the program on failure.
  */
 extern RestoreSource archive_source(const char *backup, const char *local, RestoreTarget target,
-									bool lists_changes);
+									ArchivePurpose purpose);
 /*
  * Returns the snapshot file that `path` stands for.  For member/snap/db of a rusd member this is a
  * temporary export, and for a pipe or compressed file a

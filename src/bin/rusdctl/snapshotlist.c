@@ -164,9 +164,9 @@ run_snapshot_list(int argc, char **argv)
 	if (ctl.format != OUTPUT_SIMPLE && ctl.format != OUTPUT_JSON)
 		ctl_fail(EXIT_UNSUPPORTED, "snapshot list has only the output formats simple and json");
 	/* With any token, an archive that has several is no error. */
-	archive = archive_prepare(local_archive, scratch_directory(),
-							  listed_token != NULL ? listed_token : "", (RestoreTarget){0},
-							  PURPOSE_MANUAL);
+	archive =
+		archive_prepare(local_archive, scratch_directory(),
+						listed_token != NULL ? listed_token : "", (RestoreTarget){0}, PURPOSE_KEYS);
 	if (listed_token != NULL && archive->catalog->has_other_token &&
 		!archive->catalog->has_own_token)
 		ctl_fail(EXIT_ERROR, "the archive has no history with the token %s, but has others",

@@ -317,7 +317,7 @@ salvage_into(const char *path)
 	}
 	if (remote_archive != NULL || (archive != NULL && *archive != '\0'))
 		plan.archive =
-			archive_prepare(archive, plan.scratch, NULL, (RestoreTarget){0}, PURPOSE_MANUAL);
+			archive_prepare(archive, plan.scratch, NULL, (RestoreTarget){0}, PURPOSE_KEYS);
 	plan.output = begin_output(path);
 	offline_begin("salvage", QUIET_LOG_LEVEL, (const char *const[]){password_flag, NULL});
 	discard_output_on_crash();

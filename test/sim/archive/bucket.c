@@ -331,9 +331,10 @@ static bool
 memory_put_stream(Storage *storage, const char *directory, const char *name, uint64_t bytes,
 				  StorageSource *source, void *arg)
 {
-	Object object = {.weight = 0};
+	static const uint8_t zeros[256];
+	Object object = {.content = {zeros, bytes}};
 
-	Check(bytes == 0 && source == NULL && arg == NULL && next_name(&name, object.name));
+	Check(bytes <= sizeof(zeros) && source == NULL && arg == NULL && next_name(&name, object.name));
 	if (!request(storage, 0))
 		return false;
 	objects_put(objects_at(storage->path), directory, object);

@@ -16,6 +16,7 @@
 #include "../fixtures/part_fixture.h"
 #include "backup/catalog/archive.h"
 #include "backup/catalog/summary.h"
+#include "base/port/clock.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
 
@@ -58,7 +59,8 @@ write_file(const char *name, const void *bytes, size_t length)
 	char path[PATH_MAX];
 	int file;
 
-	(void) snprintf(path, sizeof(path), "%s/%s/%s", folder, subdirectory, name);
+	(void) snprintf(path, sizeof(path), "%s/%s%s%s", folder, subdirectory,
+					*catalog_prefix(subdirectory) != '\0' ? "" : "/", name);
 	file = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
 	assert_true(file >= 0);
 	assert_int_equal(write(file, bytes, length), (ssize_t) length);
@@ -326,9 +328,16 @@ a_backup_that_cannot_be_read_is_named(void **state)
 	assert_non_null(strstr(archive.message, "0000000000000018.db: "));
 	/* An older one will do. */
 	add_backup(9);
-	assert_int_equal(backup_for(newest), 9);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_KEYS), RUSD_OK);
 	assert_non_null(strstr(warnings, "may not be the latest state"));
-	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
+	/* [restore-7] */
+	for (ArchivePurpose purpose = PURPOSE_MANUAL; purpose <= PURPOSE_UNATTENDED; purpose++)
+	{
+		assert_non_null(strstr(replay(open_archive(NULL, newest, purpose)), "a later backup"));
+		assert_non_null(strstr(archive.message, "to-revision 90"));
+		assert_string_equal(replay(open_archive(NULL, (RestoreTarget){.revision = 90}, purpose)),
+							"9");
+	}
 	add_part(CLUSTER, 1, 30, 0);
 	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "30");
 	assert_int_equal(open_archive(NULL, newest, PURPOSE_REHEARSAL), RUSD_DAMAGED);
@@ -458,7 +467,9 @@ two_histories_are_not_mixed(void **state)
 	assert_string_equal(choose(0, (RestoreTarget){.revision = 50}), "5");
 	assert_non_null(strstr(replay_after(35, 2, newest), "entry 23 has the terms 2 and 1"));
 	assert_string_equal(choose(35, newest), "40");
-	assert_int_equal(archive.fork_index, 11);
+	add_backup(35);
+	assert_non_null(
+		strstr(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "holds two histories"));
 }
 
 static void
@@ -556,6 +567,8 @@ histories_are_not_passed_over_silently(void **state)
 	assert_int_equal(archive.highest_revision, 400);
 	write_file(ARCHIVE_REFUSED "7", "", 0);
 	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_INVALID);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_MANUAL), RUSD_INVALID);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_KEYS), RUSD_OK);
 }
 
 static void
@@ -576,12 +589,88 @@ a_chosen_directory_stands_for_its_own_history(void **state)
 	assert_int_equal(archive.highest_revision, 602);
 	add_part(CLUSTER, 21, 30, 0);
 	assert_int_equal(open_archive(NULL, newest, PURPOSE_UNATTENDED), RUSD_DAMAGED);
+	assert_int_equal(open_archive(NULL, newest, PURPOSE_MANUAL), RUSD_DAMAGED);
 	add_backup(25);
 	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_UNATTENDED)), "30");
 	assert_int_equal(backup_for((RestoreTarget){.revision = 70}), 5);
 	/* The choice has ended, and the rival has an earlier backup [restore-18]. */
 	assert_int_equal(backup_for((RestoreTarget){.revision = 150}), 0);
 	assert_non_null(strstr(archive.message, "is ambiguous"));
+}
+
+static void
+a_refusal_fails_every_restore_without_a_target(void **state)
+{
+	(void) state;
+	add_backup(5);
+	add_part(CLUSTER, 1, 20, 0);
+	write_file(ARCHIVE_REFUSED "8", "", 0);
+	for (ArchivePurpose purpose = PURPOSE_KEYS; purpose <= PURPOSE_REHEARSAL; purpose++)
+	{
+		const char *end = replay(open_archive(NULL, newest, purpose));
+
+		assert_non_null(strstr(purpose < PURPOSE_MANUAL ? warnings : end, ARCHIVE_REFUSED "8"));
+		assert_non_null(strstr(purpose < PURPOSE_MANUAL ? end : archive.message,
+							   purpose < PURPOSE_MANUAL ? "20" : "to-revision 200"));
+		assert_string_equal(replay(open_archive(NULL, (RestoreTarget){.revision = 200}, purpose)),
+							"20");
+	}
+}
+
+/* The following files get the names that --archive-command would. */
+static void
+use_prefix(uint64_t id, Lineage lineage)
+{
+	catalog_make_prefix(subdirectory, id, 0, &lineage);
+}
+
+/* [archive-21] */
+static void
+the_histories_of_a_command_are_told_apart(void **state)
+{
+	(void) state;
+	add_backup(2);
+	add_part(CLUSTER, 1, 5, 0);
+	use_prefix(0xa, (Lineage){.count = 0});
+	add_backup(5);
+	add_part(CLUSTER, 6, 60, 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "60");
+	assert_int_equal(backup_for((RestoreTarget){.revision = 30}), 2);
+	use_prefix(0xb, (Lineage){.count = 1, .entries = {{1, 0xa, {0, 60}, 100}}});
+	add_backup(10);
+	add_part(CLUSTER, 11, 20, 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "20");
+	assert_string_equal(replay(open_archive(NULL, (RestoreTarget){.revision = 70}, PURPOSE_MANUAL)),
+						"7");
+	/* The parent goes on, so its child was a drill. */
+	use_prefix(0xa, (Lineage){.count = 0});
+	add_part(CLUSTER, 61, 70, 0);
+	assert_non_null(
+		strstr(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "several histories"));
+}
+
+static void
+unfinished_copies_expire(void **state)
+{
+	static const char *const names[] = {"0000000000000003.db.0a1b2c3d.partial",
+										".0000000000000001-0000000000000002.part.00000000000000ff",
+										"0000000000000009.db.0a1b2c3d.partial",
+										".0000000000000009.db.00000000000000ff", "notes.partial"};
+	Storage storage = storage_directory(folder);
+	char path[PATH_MAX];
+
+	(void) state;
+	storage.writer_id = 1;
+	add_backup(2);
+	add_backup(5);
+	for (size_t i = 0; i < lengthof(names); i++)
+		write_file(names[i], "", 0);
+	assert_true(archived_expire(&storage, "", NS_PER_S, 1, 0));
+	for (size_t i = 0; i < lengthof(names); i++)
+	{
+		(void) snprintf(path, sizeof(path), "%s/%s", folder, names[i]);
+		assert_int_equal(access(path, F_OK) == 0, i >= 2);
+	}
 }
 
 static void
@@ -707,6 +796,9 @@ main(void)
 		TEST(unreadable_files_matter_only_after_the_backup),
 		TEST(histories_are_not_passed_over_silently),
 		TEST(a_chosen_directory_stands_for_its_own_history),
+		TEST(a_refusal_fails_every_restore_without_a_target),
+		TEST(the_histories_of_a_command_are_told_apart),
+		TEST(unfinished_copies_expire),
 		TEST(long_histories_are_listed_in_windows),
 		TEST(directories_of_one_history_are_listed_as_one),
 		TEST(a_second_directory_with_only_a_backup_is_no_rival),

@@ -243,20 +243,22 @@ small_parts_are_coalesced(void **state)
 	parts_destroy(parts);
 }
 
+#define OF_A_MEMBER .has_identity = true, .identity = {.history.id = 1, .is_member = true}
+
 /* 64 MB may take ten minutes and 640 s. */
 static void
 a_copy_that_hangs_is_given_up(void **state)
 {
 	Archiver archiver = {
 		.settings = {.kind = &archive_kinds[ARCHIVE_BY_COMMAND], .keep_bytes = UINT64_MAX},
-		.facts.queue = {.oldest = "part", .part_count = 1, .bytes = 64000000}};
+		.facts = {OF_A_MEMBER, .queue = {.oldest = "part", .part_count = 1, .bytes = 64000000}}};
 	const Job *job = &archiver.lanes[LANE_MAIN];
 	ArchiveView view;
 	int ended;
 	pid_t pid;
 
 	(void) state;
-	my_folder = "/"; /* where the command runs */
+	my_folder = "/proc"; /* where the command runs */
 	config.archive_command = "exec sleep 1000";
 	assert_int_equal(lanes_next(&archiver).kind, ACTION_START);
 	pid = sending_begin(job, lanes_describe(&archiver, LANE_MAIN, &view));
@@ -278,7 +280,7 @@ a_slow_copy_is_not_discarded(void **state)
 {
 	Archiver archiver = {
 		.settings = {.kind = &archive_kinds[ARCHIVE_BY_COMMAND], .keep_bytes = 100},
-		.facts = {.free_bytes = -1,
+		.facts = {OF_A_MEMBER, .free_bytes = -1,
 				  .queue = {.oldest = "part",
 							.part_count = 2,
 							.parts = {{.first_index = 1, .last_index = 2},

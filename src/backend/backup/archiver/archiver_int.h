@@ -15,6 +15,8 @@
 #include "replication/history/identity.h"
 #include "storage/pagecache/page.h"
 
+/* From this level on, --archive-command gets names with a prefix (catalog/catalog.h). */
+#define LEVEL_ARCHIVE_PREFIX 21
 /* One copy takes at most this many parts. */
 #define BATCH_PARTS_MAX 64
 /* The longest file name in archive/, including its NUL. */
@@ -294,7 +296,8 @@ typedef struct Job
 {
 	bool is_running;
 	SendJob kind;
-	char name[QUEUE_NAME_BYTES]; /* of the first file, or "" */
+	char name[QUEUE_NAME_BYTES];     /* of the first file, or "" */
+	char prefix[CATALOG_NAME_BYTES]; /* before that name, for --archive-command */
 	ArchivedFile files[BATCH_PARTS_MAX];
 	uint32_t file_count;
 	bool expires; /* a check that also applies the retention */

@@ -129,28 +129,16 @@ chain_staged_entry(const Destination *place, uint64_t index)
 {
 	Storage staging = place->settings->staging;
 	Archive reader = {.catalog = &(Catalog){.storage = &staging}};
-	PartCursor cursor = {.archive = &reader};
-	PartHeader *head = NULL, *whole = NULL;
-	uint64_t term = 0;
+	LogPoint entry = {.index = 0};
 
 	if (archive_list(&reader) == RUSD_OK)
 		for (uint32_t i = 0; i < reader.listed.count; i++)
 			if (!reader.listed.files[i].is_backup && reader.listed.files[i].first_index <= index)
-				cursor.from_index = Min(index, reader.listed.files[i].last_index);
-	if (cursor.from_index != 0 && part_cursor_next(&cursor) == RUSD_OK &&
-		part_cursor_read(&cursor, false, &head) == RUSD_OK)
-	{
-		index = cursor.from_index;
-		if (index == head->last_index || head->first_term == head->last_term)
-			term = head->last_term;
-		else if (part_cursor_read(&cursor, true, &whole) == RUSD_OK)
-			term = part_term_at(whole, index);
-	}
-	free(head);
-	free(whole);
-	part_cursor_close(&cursor);
+				entry.index = Min(index, reader.listed.files[i].last_index);
+	if (entry.index != 0)
+		entry.term = archive_read_term(&reader, entry.index, &(bool){false});
 	archive_close(&reader);
-	return (LogPoint){index, term};
+	return entry;
 }
 
 /* After a rollback, all entries since then are still staged, because nothing has been copied. */
@@ -300,13 +288,7 @@ chain_measure(const Destination *place, const ArchivedFiles *listed, ArchivedFil
 	}
 	chain->replay_bytes = Max(chain->replay_bytes, bytes);
 	chain->reach = base.last_index == 0 ? 0 : archived_reach(listed, base.last_index);
-	/* Without a schedule, the operator keeps the backups for --archive-dir elsewhere. */
-	if (!chain->has_backup && place->settings->interval_ns == 0 &&
-		!place->settings->kind->has_histories)
-		chain->has_gap = listed->count > 0 &&
-						 archived_reach(listed, listed->files[0].first_index) < place->sent_index;
-	else
-		chain->has_gap = chain->reach < Max(place->sent_index, 1);
+	chain->has_gap = chain->reach < Max(place->sent_index, 1);
 }
 
 static void

@@ -33,18 +33,6 @@ destination_is_flat(const Destination *place)
 
 /* ---- checks ---- */
 
-static bool
-destination_remove_leftover(void *arg, const StorageEntry *entry)
-{
-	Storage *storage = arg;
-	char suffix[18];
-
-	(void) snprintf(suffix, sizeof(suffix), ".%016" PRIx64, storage->writer_id);
-	if (entry->name[0] == '.' && strcmp(strrchr(entry->name, '.'), suffix) == 0)
-		(void) storage_remove(storage, "", entry->name);
-	return true;
-}
-
 /* In archive/ itself, a file would be its own copy, and then be removed. */
 static SendResult
 destination_check_directory(const Destination *place)
@@ -84,7 +72,8 @@ destination_examine(Destination *place)
 	if (is_flat && place->file != NULL)
 	{
 		/* A killed copy may never be retried, and this member makes only one at a time. */
-		(void) storage_list(&place->storage, "", destination_remove_leftover, &place->storage);
+		if (listed.has_unfinished)
+			(void) archived_remove_unfinished(&place->storage, "", 0);
 		return markers_check(place, listed.count > 0, true);
 	}
 	view->was_refused = !is_flat && listed.refusal[0] != '\0';

@@ -26,6 +26,8 @@ typedef struct ArchiveFacts
 	ArchiveQueue queue;
 	bool staging_fails;   /* reading the queue, writing a part, or refreshing member/snap/db */
 	uint64_t unmarked_ns; /* since when entries have been waiting for a POINT, or 0 */
+	char prefix[CATALOG_NAME_BYTES]; /* of the names that --archive-command gets, or "" */
+	bool prefix_lacks_backup;
 } ArchiveFacts;
 
 /* Times are monotonic.  The caller sets the first four fields and view.lineage, and keeps the facts current. */

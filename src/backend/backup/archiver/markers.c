@@ -67,6 +67,9 @@ markers_check(Destination *place, bool has_files, bool claims)
 	bool is_derived;
 
 	place->settings->read_identity(&own);
+	/* A restored cluster has no writes before its ID, and a refusal would fail the next restore. */
+	if (own.history.id == 0 && own.history.origin != 0)
+		return SEND_UNDECIDED;
 	(void) snprintf(markers.cluster.own, sizeof(markers.cluster.own), CLUSTER_OWNER "%016" PRIx64,
 					place->settings->cluster_id);
 	(void) snprintf(markers.history.own, sizeof(markers.history.own), HISTORY_OWNER "%016" PRIx64,
@@ -83,9 +86,6 @@ markers_check(Destination *place, bool has_files, bool claims)
 			LOG_TEXT("directory", place->storage.path), LOG_TEXT("file", markers.cluster.own));
 		return SEND_FAILED;
 	}
-	/* The first leader of a restored cluster assigns an ID at once. */
-	if (own.history.id == 0 && own.history.origin != 0)
-		return SEND_UNDECIDED;
 	if (own.history.id == 0 && markers.history.has_other)
 	{
 		/* Read after the directory: if this cluster had an ID by then, this member has tags [consensus-20]. */

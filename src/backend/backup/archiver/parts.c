@@ -57,15 +57,13 @@ struct Parts
 static void
 begin_part(Parts *parts)
 {
-	uint64_t index;
-
 	part_begin(&parts->header, parts->shm->recovered->cluster_id);
 	parts->length = 0;
 	parts->is_overdue = false;
 	parts->end = sizeof(PartHeader);
-	index = parts->header.first_index != 0 ? parts->header.first_index : parts->next_index;
-	if (index != 0)
-		atomic_store_explicit(&parts->shm->positions->archive_needed, index, memory_order_relaxed);
+	if (parts->next_index != 0)
+		atomic_store_explicit(&parts->shm->positions->archive_needed, parts->next_index,
+							  memory_order_relaxed);
 }
 
 static void
@@ -127,15 +125,17 @@ flush_buffer(Parts *parts)
 	return status;
 }
 
-static Status
-finish_part(Parts *parts)
+Status
+parts_finish(Parts *parts)
 {
 	FileOps *fs = parts->fs;
 	char name[PART_NAME_BYTES];
 	ssize_t written;
-	Status status = flush_buffer(parts);
+	Status status;
 
-	if (status != RUSD_OK)
+	if (parts->header.first_index == 0)
+		return RUSD_OK;
+	if ((status = flush_buffer(parts)) != RUSD_OK)
 		return status;
 	part_seal(&parts->header);
 	written = fs->pwrite(fs, parts->file, &parts->header, sizeof(parts->header), 0);
@@ -159,7 +159,7 @@ finish_part(Parts *parts)
 static Status
 skip_to(Parts *parts, uint64_t index)
 {
-	Status status = parts->header.first_index != 0 ? finish_part(parts) : RUSD_OK;
+	Status status = parts_finish(parts);
 
 	Assert(index > parts->next_index);
 	if (status != RUSD_OK)
@@ -382,7 +382,7 @@ parts_step(Parts *parts, bool *finished)
 	while (status == RUSD_OK && !ends && consumed < STEP_BYTES)
 		status = consume_record(parts, limit, &consumed, &ends);
 	if (status == RUSD_OK && ends)
-		status = finish_part(parts);
+		status = parts_finish(parts);
 	*finished = status == RUSD_OK && ends;
 	if (status == RUSD_OK || status == RUSD_END)
 		return consumed > 0 ? RUSD_OK : RUSD_AGAIN;
@@ -400,7 +400,6 @@ parts_step(Parts *parts, bool *finished)
 		if (parts->header.first_index != 0)
 			parts->next_index = parts->header.first_index;
 		parts->level = 0;
-		close_reader(parts);
 		close_part_file(parts);
 		/* Removes the unfinished file, because the disk may be full. */
 		(void) parts->fs->unlink(parts->fs, ARCHIVE_FOLDER "/" PART_TEMP_NAME);
@@ -408,10 +407,4 @@ parts_step(Parts *parts, bool *finished)
 		return status;
 	}
 	return consumed > 0 ? RUSD_OK : RUSD_AGAIN;
-}
-
-Status
-parts_finish(Parts *parts)
-{
-	return parts->header.first_index != 0 ? finish_part(parts) : RUSD_OK;
 }

@@ -70,7 +70,8 @@ backup_is_due(const Archiver *archiver, bool is_urgent)
 	if (!facts->own.is_ready || facts->own.applied.index == 0 || facts->queue.has_backup ||
 		(schedule->attempts.failures > 0 && facts->now_ns < schedule->attempts.next_ns))
 		return false;
-	if (is_urgent)
+	/* [archive-11]  In a bucket, a check asks for the first backup. */
+	if (is_urgent || (schedule->backup_ns == 0 && !archiver->settings.kind->has_histories))
 		return true;
 	/* A gap arises without an operator, so it is closed without one too. */
 	if (schedule->backup_ns == BACKUP_IS_REQUESTED)

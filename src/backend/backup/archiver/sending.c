@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,57 +31,54 @@
 
 /* Shells exit with this status if they cannot run a command. */
 #define EXIT_CANNOT_RUN 126
-#define COMMAND_BYTES (64 * 1024)
-
-typedef struct CommandLine
-{
-	char bytes[COMMAND_BYTES];
-	size_t length;
-} CommandLine;
-
-static void
-command_append(CommandLine *line, const char *piece, size_t length)
-{
-	length = Min(length, sizeof(line->bytes) - 1 - line->length);
-	memcpy(line->bytes + line->length, piece, length);
-	line->length += length;
-	line->bytes[line->length] = '\0';
-}
+/* The kernel's limit for one argument. */
+#define COMMAND_BYTES (128 * 1024)
+/* It has a hard link to the file under its full name, for commands that keep the name in %p. */
+#define OUTGOING ARCHIVE_FOLDER "/outgoing"
 
 /* Replaces %p by the path of the file, %f by its name, and %% by %.  Any other % stays as it is. */
-static void
-expand_command(CommandLine *line, const char *command, const char *name)
+static char *
+expand_command(const char *command, const char *path, const char *name)
 {
-	line->length = 0;
+	char *line = *LARGE_STATIC(char[COMMAND_BYTES]), *end = line;
+
 	for (const char *at = command; *at != '\0'; at++)
 	{
-		if (at[0] == '%' && at[1] == 'p')
-			command_append(line, ARCHIVE_FOLDER "/", strlen(ARCHIVE_FOLDER "/"));
+		if (end + PATH_MAX >= line + COMMAND_BYTES)
+			_exit(EXIT_CANNOT_RUN);
 		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f'))
-			command_append(line, name, strlen(name));
+			end = stpcpy(end, *++at == 'p' ? path : name);
 		else
-			command_append(line, at, 1);
-		if (at[0] == '%' && (at[1] == 'p' || at[1] == 'f' || at[1] == '%'))
-			at++;
+		{
+			at += at[0] == '%' && at[1] == '%';
+			*end++ = *at;
+		}
 	}
+	return line;
 }
 
 /* The child exits with the status of the command. */
 does_not_return static void
-command_run(const char *command, const char *name)
+command_run(const Job *job)
 {
-	CommandLine *line = LARGE_STATIC(CommandLine);
+	char staged[PATH_MAX], linked[PATH_MAX], *line;
 	int dev_null = open("/dev/null", O_RDONLY);
 
-	expand_command(line, command, name);
+	(void) snprintf(staged, sizeof(staged), ARCHIVE_FOLDER "/%s", job->name);
+	(void) snprintf(linked, sizeof(linked), OUTGOING "/%s%s", job->prefix, job->name);
+	if (chdir(my_folder) != 0)
+		_exit(EXIT_CANNOT_RUN);
+	(void) mkdir(OUTGOING, S_IRWXU);
+	/* A file system may be full, or have no links. */
+	line = expand_command(config.archive_command, link(staged, linked) == 0 ? linked : staged,
+						  linked + sizeof(OUTGOING));
 	/* Set all signals to their defaults, as a shell does for a program that it starts. */
 	signals_reset((const int[]){0});
 	if (dev_null >= 0)
 		(void) dup2(dev_null, STDIN_FILENO);
 	/* The command must not inherit the node's locks and shared memory [archive-5]. */
 	closefrom(STDERR_FILENO + 1);
-	if (chdir(my_folder) == 0)
-		(void) execl("/bin/sh", "sh", "-c", line->bytes, (char *) NULL);
+	(void) execl("/bin/sh", "sh", "-c", line, (char *) NULL);
 	_exit(EXIT_CANNOT_RUN);
 }
 
@@ -135,7 +133,7 @@ sending_begin(const Job *job, Destination place)
 	if (pid > 0)
 		return pid;
 	if (*config.archive_command != '\0')
-		command_run(config.archive_command, job->name);
+		command_run(job);
 	_exit((int) sending_run(job, &place));
 }
 
@@ -151,6 +149,7 @@ sending_poll(pid_t pid, const Job *job, bool *has_view)
 	*has_view = ended > 0 && WIFEXITED(wait_status);
 	if (ended == 0 || (ended < 0 && errno == EINTR))
 		return SEND_RUNNING;
+	(void) staging_remove(my_folder, OUTGOING);
 	if (WIFSIGNALED(wait_status))
 		log_warn("archive copy was terminated by a signal: retrying later",
 				 LOG_TEXT("file", job->name), LOG_TEXT("signal", strsignal(WTERMSIG(wait_status))));
@@ -169,4 +168,5 @@ sending_stop(pid_t pid)
 	/* Do not wait for the exit, which may take long on a network file system. */
 	if (pid != 0)
 		(void) kill(-pid, SIGKILL);
+	(void) staging_remove(my_folder, OUTGOING);
 }

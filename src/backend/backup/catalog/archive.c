@@ -20,19 +20,19 @@
 #define CHOOSE(directory) archive_advise_choice(ADVICE_BUFFER, archive, directory)
 /* The space for the description of a directory in a message. */
 #define CHOICE_BYTES 100
-#define NOT_LATEST "this may not be the latest state: "
-#define RAN_AT_ONCE                                                                                \
-	"another cluster ran at the same time, and may have later writes: to restore this directory "  \
-	"without them, "
+#define GIVE_UP_OTHERS "to give up all other writes, run"
 
-/* Handles a sign of later writes, which archive->message describes [restore-7]. */
-static Status
-archive_doubt(const Archive *archive, Status status)
+#define WARN(...)                                                                                  \
+	((void) archive_fail(archive, RUSD_OK, "", __VA_ARGS__), archive->warn(archive->message))
+
+/* [restore-7]  A sign of later writes fails the replay of a restore, unless a target gives them up. */
+static void
+archive_doubt(Archive *archive, const char *sign, const char *name)
 {
-	if (archive->purpose >= PURPOSE_UNATTENDED)
-		return status;
-	archive->warn(archive->message);
-	return RUSD_OK;
+	if (archive->purpose < PURPOSE_MANUAL || archive_has_target(archive))
+		WARN(NOT_LATEST "%s%s", sign, name);
+	else
+		(void) snprintf(archive->doubt, sizeof(archive->doubt), "%s%s", sign, name);
 }
 
 /* ---- the backup ---- */
@@ -103,27 +103,6 @@ open_usable_backup(Archive *archive, const ArchivedFile *file, int step)
 	return fault_raise(&fault, archive);
 }
 
-/* Finds the last gap after `index`, between the entries *before and *after.  Both are 0 if none. */
-static Status
-find_last_gap(Archive *archive, uint64_t index, uint64_t *before, uint64_t *after)
-{
-	PartCursor cursor = {.archive = archive, .from_index = index};
-	Status status;
-
-	*before = *after = 0;
-	while ((status = part_cursor_next(&cursor)) == RUSD_OK)
-	{
-		if (cursor.part->first_index > index + 1)
-		{
-			*before = index;
-			*after = cursor.part->first_index;
-		}
-		index = Max(index, cursor.part->last_index);
-	}
-	part_cursor_close(&cursor);
-	return status == RUSD_END ? RUSD_OK : status;
-}
-
 /* Each remote header costs a request, so the storage's clock hints at where to begin. */
 static Status
 find_target_time(Archive *archive, const ArchivedFile *oldest)
@@ -171,11 +150,19 @@ find_backup_before_since(Archive *archive, const ArchivedFile *oldest)
 static Status
 open_oldest_backup(Archive *archive, const ArchivedFile *file)
 {
+	PartCursor cursor = {.archive = archive, .from_index = file->last_index};
+	uint64_t reach = file->last_index, after = 0; /* the entry after the last gap */
 	const ArchivedFile *next;
-	uint64_t before, after;
-	Status status = find_last_gap(archive, file->last_index, &before, &after);
+	Status status;
 
-	if (status != RUSD_OK)
+	while ((status = part_cursor_next(&cursor)) == RUSD_OK)
+	{
+		if (cursor.part->first_index > reach + 1)
+			after = cursor.part->first_index;
+		reach = Max(reach, cursor.part->last_index);
+	}
+	part_cursor_close(&cursor);
+	if (status != RUSD_END)
 		return status;
 	while (file->last_index + 1 < after && (next = next_backup(archive, file, 1)) != NULL)
 		file = next;
@@ -274,23 +261,25 @@ try_history(Archive *archive)
 	return choose_backup(archive);
 }
 
-/* A manual restore from a flat archive logs the refusal after its replay. */
+/* In a bucket, a target may mean the other cluster's state, so only a choice settles a refusal. */
 static Status
 check_refusal(Archive *archive)
 {
-	if (*archive->listed.refusal == '\0' ||
-		(*archive->history == '\0' && archive->purpose == PURPOSE_MANUAL))
-		return RUSD_OK;
-	if (*archive->history == '\0')
-		(void) archive_fail(archive, RUSD_INVALID, "", RAN_AT_ONCE "remove its file %s",
-							archive->listed.refusal);
-	else
-		(void) archive_fail(
+	const char *refusal = archive->listed.refusal;
+
+	if (*refusal != '\0' && *archive->history != '\0' && archive->purpose >= PURPOSE_MANUAL)
+		return archive_fail(
 			archive, RUSD_INVALID, "",
-			RAN_AT_ONCE "remove its file %s, or run `%s`; to keep that cluster instead, run the "
-						"keep-this-command in its server log",
-			archive->listed.refusal, CHOOSE(archive->history));
-	return archive_doubt(archive, RUSD_INVALID);
+			"another cluster ran at the same time, and may have later writes: to restore this "
+			"directory without them, remove its file %s, or run `%s`; to keep that cluster "
+			"instead, run the keep-this-command in its server log",
+			refusal, CHOOSE(archive->history));
+	if (*refusal != '\0')
+		archive_doubt(archive,
+					  "a restored, forced or copied cluster could not archive here, and may have "
+					  "later writes; if it was only a test, remove the file ",
+					  refusal);
+	return RUSD_OK;
 }
 
 /* ---- all histories ---- */
@@ -314,31 +303,35 @@ open_flat(Archive *archive)
 	Status status = archive_enter(archive, "");
 	CatalogHistory named;
 
-	/* The path may end with the directory of a history. */
-	for (const char *at = archive->catalog->storage->path; *at != '\0';
-		 at += Max(strcspn(at, ":/"), 1))
-		if (catalog_parse_history(at, &named))
-			note_replaced(archive, &named, archive->listed.last_index);
+	if (catalog_parse_path(archive->catalog->storage->path, &named))
+		note_replaced(archive, &named, archive->listed.last_index);
 	if (status == RUSD_OK && archive->catalog->has_own_token)
-		status = archive_doubt(
-			archive, archive_fail(archive, RUSD_INVALID, "",
-								  NOT_LATEST "the directory also has histories in subdirectories"));
+		archive_doubt(archive, "the directory also has histories in subdirectories", "");
 	if (status == RUSD_OK)
 		status = check_refusal(archive);
 	if (status == RUSD_OK)
 		status = try_history(archive);
-	if (status == RUSD_OK)
-		archive_find_fork(archive);
+	if (status == RUSD_OK && archive->file == NULL && archive_has_fork(archive))
+		archive_doubt(archive, "the archive holds two histories: name a backup of the right one",
+					  "");
 	return status;
 }
 
-/* Adds the directories that have a backup to the message: the current ones, or else any. */
-static Status
-advise_choice(Archive *archive, Status status)
+/* A choice moves a history to the token in its name. */
+static CatalogHistory
+advised_name(const Archive *archive, const CatalogHistory *history)
+{
+	return catalog_name_history(history->sequence,
+								archive->purpose == PURPOSE_UNATTENDED ? archive->catalog->token
+																	   : history->token,
+								history->id);
+}
+
+void
+archive_advise_choices(Archive *archive, const char *lead)
 {
 	Catalog *catalog = archive->catalog;
 	char *end = archive->message + strlen(archive->message);
-	const char *lead = ": to give up all other writes, run";
 	bool has_current = false;
 
 	for (uint32_t i = 0; i < catalog->history_count; i++)
@@ -348,7 +341,7 @@ advise_choice(Archive *archive, Status status)
 	{
 		CatalogHistory *history = &catalog->histories[i - 1], *source;
 		Archive reader = {.catalog = catalog};
-		const char *command = CHOOSE(history->name);
+		const char *command = CHOOSE(advised_name(archive, history).name);
 		size_t size = strlen(lead) + strlen(command) + CHOICE_BYTES;
 		char time[24];
 
@@ -367,6 +360,12 @@ advise_choice(Archive *archive, Status status)
 						reader.highest_revision, time);
 		lead = " or";
 	}
+}
+
+static Status
+advise_choice(Archive *archive, Status status)
+{
+	archive_advise_choices(archive, ": " GIVE_UP_OTHERS);
 	return status;
 }
 
@@ -394,13 +393,9 @@ check_other_tokens(Archive *archive, CatalogHistory **current)
 			successor->name,
 			CHOOSE(catalog_name_history(successor->sequence, catalog->token, successor->id).name),
 			CHOOSE(own->name));
-	if (verdict.descendant == NULL)
-		return RUSD_OK;
-	(void) archive_fail(archive, RUSD_OK, "",
-						NOT_LATEST
-						"%s, with another --initial-cluster-token, descends from this history",
-						verdict.descendant->name);
-	archive->warn(archive->message);
+	if (verdict.descendant != NULL)
+		WARN(NOT_LATEST "%s, with another --initial-cluster-token, descends from this history",
+			 verdict.descendant->name);
 	return RUSD_OK;
 }
 
@@ -458,14 +453,10 @@ adopt_pending_target(Archive *archive, CatalogHistory *history)
 	if (archive_has_target(archive) || archive->file != NULL || archive->purpose == PURPOSE_CHANGES)
 		return;
 	archive->target.revision = lineage_pending_target(archive->catalog, history);
-	if (!archive_has_target(archive))
-		return;
-	(void) archive_fail(
-		archive, RUSD_OK, "",
-		"stopping at revision %" PRId64
-		" like an earlier restore, which has left no backup: for the later writes, run `%s`",
-		archive->target.revision, CHOOSE(history->name));
-	archive->warn(archive->message);
+	if (archive_has_target(archive))
+		WARN("stopping at revision %" PRId64
+			 " like an earlier restore, which has left no backup: for the later writes, run `%s`",
+			 archive->target.revision, CHOOSE(history->name));
 }
 
 /* Returns RUSD_END if an earlier directory may stand in for a chosen one that has no backup. */
@@ -476,7 +467,7 @@ pass_chosen_directory(Archive *archive, bool was_chosen_again)
 		return RUSD_END;
 	(void) archive_fail(archive, RUSD_OK, "",
 						NOT_LATEST "this directory has WAL parts but no backup");
-	if (!was_chosen_again && archive->purpose >= PURPOSE_UNATTENDED)
+	if (!was_chosen_again && archive->purpose >= PURPOSE_MANUAL)
 		return advise_choice(archive, RUSD_DAMAGED);
 	archive->warn(archive->message);
 	return RUSD_END;
@@ -505,14 +496,11 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, CatalogHisto
 		CatalogHistory *twin;
 
 		status = archive_enter(archive, history->name);
-		/* A choice has settled a refusal, but a target may lie in entries that it has abandoned. */
-		if (status == RUSD_OK && (!was_chosen || archive->is_older_history) &&
-			!lacks_backup(archive))
+		/* A choice has settled a refusal, and check_revision() finds its abandoned entries. */
+		if (status == RUSD_OK && !was_chosen && !lacks_backup(archive))
 			status = check_refusal(archive);
 		if (status != RUSD_OK)
 			return status;
-		if (was_chosen)
-			archive->listed.refusal[0] = '\0';
 		status = RUSD_END;
 		if (listed->is_chosen && archived_newest_backup(listed) == NULL)
 			status = pass_chosen_directory(archive, was_chosen);
@@ -543,31 +531,20 @@ open_history_or_ancestor(Archive *archive, CatalogHistory *history, CatalogHisto
 	return status;
 }
 
-/* A choice moves a history to the token in its name. */
-static CatalogHistory
-advised_name(const Archive *archive, const CatalogHistory *history)
-{
-	return catalog_name_history(history->sequence,
-								archive->purpose == PURPOSE_UNATTENDED ? archive->catalog->token
-																	   : history->token,
-								history->id);
-}
-
 /* What selects one of two histories that have reached the target revision. */
 static const char *
-advise_history(char buffer[ADVICE_BYTES], const Archive *archive, const CatalogHistory *history)
+advise_history(char buffer[ADVICE_BYTES], const Archive *archive, const CatalogHistory *history,
+			   bool by_choice)
 {
 	CatalogHistory named = advised_name(archive, history);
-	char command[ADVICE_BYTES];
 
-	if (archive->purpose != PURPOSE_UNATTENDED && archive->command == NULL)
+	if (!by_choice && archive->command == NULL)
 		(void) snprintf(buffer, ADVICE_BYTES, "%s", named.name);
 	else
-		(void) snprintf(
-			buffer, ADVICE_BYTES, "`%.*s`", ADVICE_BYTES - 3,
-			archive->purpose == PURPOSE_UNATTENDED
-				? archive_advise_choice(command, archive, named.name)
-				: archive_advise_command(command, archive, named.name, archive->target.revision));
+		(void) snprintf(buffer, ADVICE_BYTES, "`%.*s`", ADVICE_BYTES - 3,
+						by_choice ? CHOOSE(named.name)
+								  : archive_advise_command(ADVICE_BUFFER, archive, named.name,
+														   archive->target.revision));
 	return buffer;
 }
 
@@ -576,7 +553,9 @@ static Status
 check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *source)
 {
 	Catalog *catalog = archive->catalog;
+	bool by_choice = archive->purpose == PURPOSE_UNATTENDED || catalog->token == COMMAND_TOKEN;
 	const CatalogHistory *rival;
+	bool is_either;
 
 	if ((current->is_chosen && !current->has_files && current->id == source->id) ||
 		FAULT(archive_revision_unchecked) ||
@@ -584,24 +563,16 @@ check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *
 		return RUSD_OK;
 	archive->question = ASKS_TARGET;
 	archive_show_histories(archive);
-	if (!revision_has_backup(catalog, rival, archive->target.revision))
-		return archive_fail(
-			archive, RUSD_INVALID, "",
-			"revision %" PRId64 " is ambiguous, because another history has reached it too, but "
-			"that one has no backup that is old enough: %s %s",
-			archive->target.revision,
-			archive->purpose == PURPOSE_UNATTENDED ? "to give up all other writes, run"
-												   : "add a directory to the archive's path:",
-			advise_history(ADVICE_BUFFER, archive, source));
+	is_either = revision_has_backup(catalog, rival, archive->target.revision);
 	return archive_fail(archive, RUSD_INVALID, "",
 						"revision %" PRId64
-						" is ambiguous, because another history has reached it too: %s %s or %s",
+						" is ambiguous, because another history has reached it too%s: %s %s%s%s",
 						archive->target.revision,
-						archive->purpose == PURPOSE_UNATTENDED
-							? "to give up all other writes, run"
-							: "add a directory to the archive's path, either",
-						advise_history(ADVICE_BUFFER, archive, source),
-						advise_history(ADVICE_BUFFER, archive, rival));
+						is_either ? "" : ", but that one has no backup that is old enough",
+						by_choice ? GIVE_UP_OTHERS : "add a directory to the archive's path:",
+						advise_history(ADVICE_BUFFER, archive, source, by_choice),
+						is_either ? " or " : "",
+						is_either ? advise_history(ADVICE_BUFFER, archive, rival, by_choice) : "");
 }
 
 static Status
@@ -627,7 +598,7 @@ open_current_history(Archive *archive)
 		if (!current->has_record)
 			note_replaced(archive, other, catalog_measure(catalog, other)->end.index);
 		/* Clients may have seen the revisions of a rival [restore-8]. */
-		if (current->is_chosen && archive->purpose == PURPOSE_UNATTENDED &&
+		if (current->is_chosen && archive->purpose >= PURPOSE_MANUAL &&
 			archive_enter(archive, other->name) == RUSD_OK)
 			(void) archive_read_end(archive);
 	}
@@ -639,34 +610,11 @@ open_current_history(Archive *archive)
 		if (catalog->histories[i].is_twin && &catalog->histories[i] != source)
 			note_replaced(archive, &catalog->histories[i], catalog->histories[i].end.index);
 	if (status == RUSD_OK && current != NULL && !current->has_backup && !archive->is_older_history)
-	{
-		(void) archive_fail(archive, RUSD_OK, "",
-							NOT_LATEST "it stands in for %s, which has no backup yet",
-							current->name);
-		archive->warn(archive->message);
-	}
+		WARN(NOT_LATEST "it stands in for %s, which has no backup yet", current->name);
 	if (catalog->is_incomplete)
 		return archive_fail(archive, RUSD_IO, "", "directory is unreadable: %s",
 							catalog->storage->message);
 	return status;
-}
-
-/* File names show these faults, so they are reported before the backup is imported. */
-static Status
-check_reaches_end(Archive *archive, uint64_t last_index)
-{
-	uint64_t reach = Max(archive->index, archive->listed.wal_end), before, after;
-	Status status = find_last_gap(archive, archive->index, &before, &after);
-
-	if (status == RUSD_OK && after != 0)
-		return archive_report_gap(archive, before, after);
-	if (status != RUSD_OK || reach >= last_index)
-		return status;
-	return archive_doubt(archive,
-						 archive_fail(archive, RUSD_DAMAGED, "",
-									  NOT_LATEST "the archive has a later backup or part, "
-												 "up to entry %" PRIx64 ", than its WAL reaches",
-									  last_index));
 }
 
 static Status
@@ -692,23 +640,15 @@ warn_of_later_histories(Archive *archive)
 	CatalogHistory source;
 
 	if (archive->is_older_history)
-		(void) archive_fail(archive, RUSD_OK, "",
-							"the %s lies in this older history: later histories are left out",
-							archive->file != NULL ? "backup" : "target");
-	/* An automatic restore reports this itself. */
-	else if (archive->purpose != PURPOSE_UNATTENDED &&
-			 catalog_parse_history(archive->history, &source) &&
+		WARN("the %s lies in this older history: later histories are left out",
+			 archive->file != NULL ? "backup" : "target");
+	else if (catalog_parse_history(archive->history, &source) &&
 			 catalog_restores(archive->catalog, catalog_find(archive->catalog, source.id)->sequence,
 							  "")
 				 .has_later_start)
-		(void) archive_fail(archive, RUSD_OK, "",
-							NOT_LATEST "a cluster was restored later, and has stored no backup");
+		WARN(NOT_LATEST "an earlier restore has left no backup");
 	else if (*archive->catalog->wrapped != '\0' && !is_flat(archive->catalog))
-		(void) archive_fail(archive, RUSD_OK, "",
-							NOT_LATEST "other entries of the archive look encrypted");
-	else
-		return;
-	archive->warn(archive->message);
+		WARN(NOT_LATEST "other entries of the archive look encrypted");
 }
 
 Status
@@ -727,8 +667,11 @@ archive_open(Archive *archive)
 		archive->file = &archive->backup.bolt;
 	if (archive->purpose == PURPOSE_CHANGES)
 		archive->target = (RestoreTarget){.revision = 0};
-	return archive_has_target(archive) ? RUSD_OK
-									   : check_reaches_end(archive, archive->listed.last_index);
+	if (!archive_has_target(archive) &&
+		Max(archive->index, archive->listed.wal_end) < archive->listed.last_index)
+		archive_doubt(archive, "the archive has a later backup than its WAL reaches: ",
+					  archived_name(&archive->listed.last_file, (char[PART_NAME_BYTES]){0}));
+	return RUSD_OK;
 }
 
 void

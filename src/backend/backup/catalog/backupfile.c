@@ -237,23 +237,19 @@ backup_pass_add(void *arg, const uint8_t *data, size_t length)
 Status
 archive_open_backup(Archive *archive, const ArchivedFile *file)
 {
-	Storage *storage = archive->catalog->storage;
 	BackupFile *backup = &archive->backup;
 	BackupPass pass = {.backup = backup};
 	uint8_t computed[BOLT_DIGEST_BYTES];
 	Status status = backup_reserve(archive, file);
-	bool is_read;
 
 	if (status != RUSD_OK)
 		return status;
 	pass.digest = digest_begin();
 	Check(pass.digest != NULL);
-	is_read = storage_get(storage, archive->history, backup->name, 0, file->bytes, backup_pass_add,
-						  &pass);
+	status = archive_get(archive, backup->name, 0, file->bytes, backup_pass_add, &pass);
 	digest_end(pass.digest, computed);
-	if (!is_read)
-		return archive_fail(archive, RUSD_IO, backup->name, "file is unreadable: %s",
-							storage->message);
+	if (status != RUSD_OK)
+		return status;
 	if (!archive->skips_digest && backup->bolt.digest == NULL)
 		return archive_fail(archive, RUSD_DAMAGED, backup->name,
 							"backup is corrupt: file is truncated");

@@ -130,9 +130,8 @@ directory_revision_at(Catalog *catalog, const CatalogHistory *history, LogPositi
 
 /* ---- with another directory ---- */
 
-/* Returns the tagged term of an entry, or 0.  Sets *resumes if a gap ends with that entry. */
-static uint64_t
-read_term(Archive *reader, uint64_t index, bool *resumes)
+uint64_t
+archive_read_term(Archive *reader, uint64_t index, bool *resumes)
 {
 	PartCursor cursor = {.archive = reader, .from_index = index};
 	uint64_t term = 0;
@@ -140,13 +139,17 @@ read_term(Archive *reader, uint64_t index, bool *resumes)
 
 	for (bool is_first = true; term == 0 && part_cursor_next(&cursor) == RUSD_OK; is_first = false)
 	{
-		bool is_inside = index < cursor.part->last_index;
-
 		*resumes |= is_first && cursor.part->first_index == index + 1;
 		if (cursor.part->first_index > index)
 			break;
-		if (part_cursor_read(&cursor, is_inside, &part) == RUSD_OK)
-			term = is_inside ? part_term_at(part, index) : part->last_term;
+		/* Only a part with several terms is read whole. */
+		if (part_cursor_read(&cursor, false, &part) == RUSD_OK && index < part->last_index &&
+			part->first_term != part->last_term)
+		{
+			free(part);
+			(void) part_cursor_read(&cursor, true, &part);
+		}
+		term = part != NULL ? part_term_at(part, index) : 0;
 		free(part);
 	}
 	part_cursor_close(&cursor);
@@ -167,8 +170,8 @@ directories_match(Catalog *catalog, const CatalogHistory *a, const CatalogHistor
 		catalog->is_incomplete = true;
 	if (index != 0)
 	{
-		terms[0] = read_term(&one, index, &resumes);
-		terms[1] = read_term(&other, index, &resumes);
+		terms[0] = archive_read_term(&one, index, &resumes);
+		terms[1] = archive_read_term(&other, index, &resumes);
 	}
 	archive_close(&one);
 	archive_close(&other);

@@ -68,12 +68,29 @@ archived_trim(ArchivedFiles *found)
 	found->is_partial |= surplus > 0;
 }
 
+/* Returns the index in the temporary name of a copy into a directory or by rclone, or else 0. */
+static uint64_t
+archived_unfinished_index(const char *name)
+{
+	const char *suffix = strrchr(name, '.');
+	bool is_hidden = *name == '.';
+
+	if (suffix == NULL || strspn(name + is_hidden, "0123456789abcdef") != 16 ||
+		(is_hidden ? strlen(suffix) != 17 : strcmp(suffix, ".partial") != 0))
+		return 0;
+	return strtoull(name + is_hidden, NULL, 16);
+}
+
 static bool
-archived_add(void *files, const StorageEntry *entry)
+archived_add(void *files, const StorageEntry *listed)
 {
 	ArchivedFiles *found = files;
+	StorageEntry *entry = &(StorageEntry){listed->name, listed->bytes, listed->stored_ns};
 	ArchivedFile file;
 
+	if (strncmp(entry->name, found->prefix, strlen(found->prefix)) != 0)
+		return true;
+	entry->name += strlen(found->prefix);
 	if (strncmp(entry->name, ARCHIVE_REFUSED, strlen(ARCHIVE_REFUSED)) == 0 &&
 		entry->stored_ns >= found->refused_ns)
 	{
@@ -86,6 +103,9 @@ archived_add(void *files, const StorageEntry *entry)
 	if (!archived_parse(entry, &file))
 	{
 		found->has_wrapped |= archived_is_wrapped(entry->name);
+		found->has_prefixed |=
+			catalog_parse_prefix(entry->name, &(CatalogHistory){0}, &(Replaced){0});
+		found->has_unfinished |= archived_unfinished_index(entry->name) != 0;
 		return true;
 	}
 	if (!file.is_backup)
@@ -112,7 +132,8 @@ archived_list(Storage *storage, const char *directory, ArchivedFiles *found)
 
 	if (found->parts_max == 0)
 		found->parts_max = ARCHIVED_PARTS_MAX;
-	good = storage_list(storage, directory, archived_add, found);
+	found->prefix = catalog_prefix(directory);
+	good = storage_list(storage, directory + strlen(found->prefix), archived_add, found);
 	archived_trim(found);
 	return good;
 }
@@ -128,16 +149,17 @@ archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES])
 }
 
 char *
-archived_names(const ArchivedFile *files, uint32_t count,
+archived_names(const char *prefix, const ArchivedFile *files, uint32_t count,
 			   bool (*is_chosen)(const ArchivedFile *file, const void *arg), const void *arg)
 {
-	char *names = calloc((size_t) count + 1, PART_NAME_BYTES);
+	char *names = calloc((size_t) count + 1, strlen(prefix) + PART_NAME_BYTES);
 	char *end = names;
 
 	for (uint32_t i = 0; i < count && names != NULL; i++)
 	{
 		if (!is_chosen(&files[i], arg))
 			continue;
+		end = stpcpy(end, prefix);
 		end += strlen(archived_name(&files[i], end));
 		*end++ = '\n';
 	}
@@ -283,7 +305,7 @@ archived_remove_before(Storage *storage, const char *directory, const ArchivedFi
 
 	for (uint32_t i = 0; i < listed->count && good; i += REMOVE_BATCH)
 	{
-		char *names = archived_names(listed->files + i, Min(listed->count - i, REMOVE_BATCH),
+		char *names = archived_names("", listed->files + i, Min(listed->count - i, REMOVE_BATCH),
 									 archived_is_expired, &(Expiry){start, listed->wal_end});
 
 		good = names != NULL ? storage_remove(storage, directory, names)
@@ -291,6 +313,32 @@ archived_remove_before(Storage *storage, const char *directory, const ArchivedFi
 		free(names);
 	}
 	return good;
+}
+
+typedef struct Sweep
+{
+	Storage storage; /* a copy, whose message does not replace that of the listing */
+	const char *directory;
+	uint64_t index;
+} Sweep;
+
+static bool
+archived_sweep(void *arg, const StorageEntry *entry)
+{
+	Sweep *sweep = arg;
+	uint64_t index = archived_unfinished_index(entry->name);
+
+	errno = EIO;
+	return index == 0 ||
+		   (index >= sweep->index &&
+			strtoull(strrchr(entry->name, '.') + 1, NULL, 16) != sweep->storage.writer_id) ||
+		   storage_remove(&sweep->storage, sweep->directory, entry->name);
+}
+
+bool
+archived_remove_unfinished(Storage *storage, const char *directory, uint64_t index)
+{
+	return storage_list(storage, directory, archived_sweep, &(Sweep){*storage, directory, index});
 }
 
 bool
@@ -308,7 +356,8 @@ archived_expire(Storage *storage, const char *directory, uint64_t interval_ns, u
 		if (good && start == 0)
 			start = archived_window_start(storage, directory, &listed, interval_ns, keep,
 										  unproven_index);
-		good = good && archived_remove_before(storage, directory, &listed, start);
+		good = good && archived_remove_before(storage, directory, &listed, start) &&
+			   (!listed.has_unfinished || archived_remove_unfinished(storage, directory, start));
 		from_index = start;
 		for (uint32_t i = 0; i < listed.count && listed.is_partial; i++)
 			if (!listed.files[i].is_backup)

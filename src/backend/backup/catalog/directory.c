@@ -92,24 +92,6 @@ dir_get(Storage *storage, const char *directory, const char *names, uint64_t off
 	return good;
 }
 
-static bool
-dir_download(Storage *storage, const char *directory, const char *names, const char *local)
-{
-	char name[NAME_BYTES], path[PATH_MAX], target[PATH_MAX];
-
-	while (storage_next_name(&names, name))
-	{
-		bool exists = realpath(dir_path(storage, directory, name, path), target) != NULL;
-
-		if (!exists && errno != ENOENT)
-			return dir_failed(storage, name);
-		(void) snprintf(path, sizeof(path), "%s/%s", local, name);
-		if (exists && symlink(target, path) != 0 && errno != EEXIST)
-			return storage_fail(storage, "%s: %s", path, strerror(errno));
-	}
-	return true;
-}
-
 /* ---- writing ---- */
 
 static bool
@@ -227,7 +209,6 @@ storage_directory(const char *path)
 {
 	static const StorageOps ops = {.list = dir_list,
 								   .get = dir_get,
-								   .download = dir_download,
 								   .put = dir_put,
 								   .put_stream = dir_put_stream,
 								   .remove = dir_remove};

@@ -159,11 +159,11 @@ was_rolled_back(const Catalog *catalog, const CatalogHistory *history)
 
 /* An unreadable end is not covered. */
 static bool
-reaches_end(Catalog *catalog, LogPosition up_to, bool has_term, CatalogHistory *history)
+reaches_end(Catalog *catalog, LogPosition up_to, CatalogHistory *history)
 {
 	if (history->end.index > up_to.index)
 		return false;
-	if (!has_term || history->end.index == 0)
+	if (up_to.term == 0 || history->end.index == 0)
 		return true;
 	if (history->end.term == 0)
 		history->end.term =
@@ -187,7 +187,7 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history, b
 		(void) catalog_measure(catalog, history);
 		if (names_history && (history->was_refused || was_rolled_back(catalog, history)))
 			return false;
-		if (!reaches_end(catalog, entry->up_to, names_history, history) &&
+		if (!reaches_end(catalog, entry->up_to, history) &&
 			(!only_writes || FAULT(archive_election_counts) ||
 			 !directory_is_idle_after(catalog, history, entry->up_to)))
 			return false;

@@ -12,6 +12,8 @@
 #define DIGITS "0123456789"
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define PREFIX_FORMAT                                                                              \
+	"%08" PRIu32 "-%016" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "_"
 
 bool
 catalog_parse_history(const char *name, CatalogHistory *history)
@@ -24,6 +26,55 @@ catalog_parse_history(const char *name, CatalogHistory *history)
 		return false;
 	(void) snprintf(history->name, sizeof(history->name), "%.*s", length, name);
 	return name[length] == '\0' || strcmp(name + length, "/") == 0;
+}
+
+bool
+catalog_parse_path(const char *path, CatalogHistory *history)
+{
+	for (; *path != '\0'; path += Max(strcspn(path, ":/"), 1))
+		if (catalog_parse_history(path, history))
+			return true;
+	return false;
+}
+
+/* The command cannot list the archive, so the number is only known to exceed those in the record. */
+void
+catalog_make_prefix(char prefix[CATALOG_NAME_BYTES], uint64_t id, uint64_t forced_id,
+					const Lineage *lineage)
+{
+	const Replaced *end = lineage->entries + lineage->count;
+	Replaced parent = {.history_id = 0};
+
+	for (const Replaced *entry = lineage->entries; entry < end; entry++)
+		if (entry->sequence >= parent.sequence)
+			parent = (Replaced){entry->sequence,
+								.history_id = forced_id != 0 ? forced_id : entry->history_id};
+	for (const Replaced *entry = lineage->entries; entry < end; entry++)
+		if (entry->history_id == parent.history_id && entry->up_to.index >= parent.up_to.index)
+			parent = (Replaced){parent.sequence, parent.history_id, entry->up_to, entry->revision};
+	(void) snprintf(prefix, CATALOG_NAME_BYTES, PREFIX_FORMAT,
+					(uint32_t) parent.sequence + lineage->count + 1, id, parent.history_id,
+					parent.up_to.term, parent.up_to.index, (uint64_t) parent.revision);
+}
+
+bool
+catalog_parse_prefix(const char *name, CatalogHistory *history, Replaced *replaced)
+{
+	int length = 0;
+
+	*history = (CatalogHistory){.token = COMMAND_TOKEN};
+	*replaced = (Replaced){.sequence = 0};
+	(void) sscanf(name, PREFIX_FORMAT "%n", &history->sequence, &history->id, &replaced->history_id,
+				  &replaced->up_to.term, &replaced->up_to.index, (uint64_t *) &replaced->revision,
+				  &length);
+	(void) snprintf(history->name, sizeof(history->name), "%.*s", length, name);
+	return length > 0 && length < CATALOG_NAME_BYTES;
+}
+
+const char *
+catalog_prefix(const char *name)
+{
+	return strchr(name, '_') != NULL ? name : "";
 }
 
 bool

@@ -22,9 +22,9 @@
 Status
 archive_fail(Archive *archive, Status status, const char *name, const char *format, ...)
 {
-	size_t length =
-		(size_t) snprintf(archive->message, sizeof(archive->message),
-						  "%.250s%s%.60s: ", archive->location, *name != '\0' ? "/" : "", name);
+	size_t length = (size_t) snprintf(
+		archive->message, sizeof(archive->message), "%.250s%s%.60s: ", archive->location,
+		*name != '\0' && *catalog_prefix(archive->history) == '\0' ? "/" : "", name);
 	va_list arguments;
 
 	archive->needs_later_version = false;
@@ -47,13 +47,23 @@ append_to_buffer(void *arg, const uint8_t *data, size_t length)
 }
 
 Status
-archive_read(Archive *archive, const char *name, uint64_t offset, uint64_t bytes, void *buffer)
+archive_get(Archive *archive, const char *name, uint64_t offset, uint64_t bytes, StorageSink *sink,
+			void *arg)
 {
 	Storage *storage = archive->catalog->storage;
+	const char *prefix = catalog_prefix(archive->history);
+	char stored[CATALOG_NAME_BYTES + PART_NAME_BYTES];
 
-	if (storage_get(storage, archive->history, name, offset, bytes, append_to_buffer, &buffer))
+	(void) snprintf(stored, sizeof(stored), "%s%s", prefix, name);
+	if (storage_get(storage, archive->history + strlen(prefix), stored, offset, bytes, sink, arg))
 		return RUSD_OK;
 	return archive_fail(archive, RUSD_IO, name, "file is unreadable: %s", storage->message);
+}
+
+Status
+archive_read(Archive *archive, const char *name, uint64_t offset, uint64_t bytes, void *buffer)
+{
+	return archive_get(archive, name, offset, bytes, append_to_buffer, &buffer);
 }
 
 static const char *
@@ -75,7 +85,8 @@ part_load(Archive *archive, const ArchivedFile *file, bool is_whole, bool is_pre
 {
 	uint64_t bytes = is_whole ? file->bytes : Min(file->bytes, sizeof(PartHeader));
 	Storage batch = storage_directory(archive->scratch);
-	char name[PART_NAME_BYTES];
+	char stored[CATALOG_NAME_BYTES + PART_NAME_BYTES];
+	char *name = stpcpy(stored, catalog_prefix(archive->history));
 	const char *fault;
 	Status status;
 
@@ -84,7 +95,7 @@ part_load(Archive *archive, const ArchivedFile *file, bool is_whole, bool is_pre
 	if (*part == NULL)
 		return archive_fail(archive, RUSD_NO_MEMORY, name, "out of memory");
 	if (is_prefetched &&
-		storage_get(&batch, "", name, 0, bytes, append_to_buffer, &(void *){*part}) &&
+		storage_get(&batch, "", stored, 0, bytes, append_to_buffer, &(void *){*part}) &&
 		part_fault(file, *part, is_whole) == NULL)
 		return RUSD_OK;
 	status = archive_read(archive, name, 0, bytes, *part);
@@ -135,7 +146,8 @@ cursor_remove_batch(PartCursor *cursor)
 
 	for (uint32_t i = cursor->batch_begin; i < cursor->batch_end; i++)
 	{
-		(void) snprintf(path, sizeof(path), "%s/%s", cursor->archive->scratch,
+		(void) snprintf(path, sizeof(path), "%s/%s%s", cursor->archive->scratch,
+						catalog_prefix(cursor->archive->history),
 						archived_name(&cursor->listed->files[i], name));
 		(void) unlink(path);
 	}
@@ -146,6 +158,7 @@ static void
 cursor_fetch_batch(PartCursor *cursor)
 {
 	const Archive *archive = cursor->archive;
+	const char *prefix = catalog_prefix(archive->history);
 	uint32_t begin = cursor->position - 1, count = 0;
 	uint64_t bytes = 0;
 	char *names;
@@ -159,9 +172,9 @@ cursor_fetch_batch(PartCursor *cursor)
 	}
 	cursor->batch_begin = begin;
 	cursor->batch_end = begin + count;
-	names = archived_names(cursor->part, count, cursor_prefetches, cursor);
+	names = archived_names(prefix, cursor->part, count, cursor_prefetches, cursor);
 	if (names != NULL)
-		(void) storage_download(archive->catalog->storage, archive->history, names,
+		(void) storage_download(archive->catalog->storage, archive->history + strlen(prefix), names,
 								archive->scratch);
 	free(names);
 }

@@ -41,6 +41,8 @@
 #define RCLONE_NO_TRANSFER 9
 /* Selects the files that the standard input names, without a listing. */
 #define RCLONE_NAMED "--files-from-raw=-", "--no-traverse"
+/* Without a size, a small file is sent with the checksum that S3 Object Lock requires. */
+#define RCLONE_SMALL_BYTES 4096
 #define RCLONE_CSV "--format=tsp", "--csv", "--separator=;"
 
 typedef struct Rclone
@@ -262,15 +264,6 @@ rclone_end(Rclone *rclone, int error)
 		(void) storage_fail(rclone->storage, "the transfer was abandoned: %s", strerror(error));
 	close(rclone->errors);
 	return error == 0 && WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1;
-}
-
-static bool
-rclone_discard(void *arg, const uint8_t *data, size_t length)
-{
-	(void) arg;
-	(void) data;
-	(void) length;
-	return true;
 }
 
 static int
@@ -607,7 +600,7 @@ rclone_download(Storage *storage, const char *directory, const char *names, cons
 									   "--retries=3", "--",
 									   rclone_path(storage, directory, "", from),
 									   rclone_local_path(local, to), NULL},
-					  names, rclone_batch_timeout(storage, names), rclone_discard, NULL) == 0;
+					  names, rclone_batch_timeout(storage, names), NULL, NULL) == 0;
 }
 
 /* Unlike "copyto", "copy" honours --immutable in all versions. */
@@ -620,7 +613,7 @@ rclone_copy(Storage *storage, const char *from, const char *to, const char *name
 		(const char *[]){"copy", RCLONE_NAMED, only_compares ? "--immutable" : "--ignore-times",
 						 "--checksum", only_compares ? "--dry-run" : "--dry-run=false",
 						 "--error-on-no-transfer", "--", from, to, NULL},
-		names, RCLONE_NO_TIMEOUT, rclone_discard, NULL);
+		names, RCLONE_NO_TIMEOUT, NULL, NULL);
 }
 
 /*
@@ -637,7 +630,7 @@ rclone_create(Storage *storage, const char *from, const char *to, const char *na
 	status = rclone_run(storage,
 						(const char *[]){"copy", "--immutable", "--ignore-existing",
 										 "--error-on-no-transfer", "--", file, to, NULL},
-						"", RCLONE_NO_TIMEOUT, rclone_discard, NULL);
+						"", RCLONE_NO_TIMEOUT, NULL, NULL);
 	if (status != RCLONE_NO_TRANSFER)
 		return status == 0 ? PUT_STORED : PUT_FAILED;
 	status = rclone_copy(storage, from, to, name, true);
@@ -690,10 +683,10 @@ rclone_put_stream(Storage *storage, const char *directory, const char *name, uin
 									 rclone_path(storage, directory, name, path), NULL};
 	Rclone rclone;
 
-	/* Without a size, a small file is sent with the checksum that S3 Object Lock requires. */
-	(void) snprintf(size, sizeof(size), "--size=%" PRId64, bytes == 0 ? -1 : (int64_t) bytes);
+	(void) snprintf(size, sizeof(size), "--size=%" PRId64,
+					bytes < RCLONE_SMALL_BYTES ? -1 : (int64_t) bytes);
 	if (bytes == 0)
-		return rclone_run(storage, arguments, "", storage->timeout_s, rclone_discard, NULL) == 0;
+		return rclone_run(storage, arguments, "", storage->timeout_s, NULL, NULL) == 0;
 	return rclone_begin(&rclone, storage, arguments, NULL, RCLONE_NO_TIMEOUT) &&
 		   rclone_end(&rclone, storage_fill(rclone.stream, bytes, source, arg) ? 0 : errno) == 0;
 }
@@ -706,7 +699,7 @@ rclone_remove(Storage *storage, const char *directory, const char *names)
 	return rclone_run(storage,
 					  (const char *[]){"delete", RCLONE_NAMED, "--",
 									   rclone_path(storage, directory, "", path), NULL},
-					  names, rclone_batch_timeout(storage, names), rclone_discard, NULL) == 0;
+					  names, rclone_batch_timeout(storage, names), NULL, NULL) == 0;
 }
 
 Storage

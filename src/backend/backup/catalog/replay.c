@@ -12,10 +12,6 @@
 
 #include "archive_int.h"
 #include "base/port/fault.h"
-#include "etcdformat/bolt/schema.h"
-
-/* So many parts before a gap are read, because they may overlap, be corrupt or have no point. */
-#define GAP_PARTS_MAX 8
 
 typedef struct PartReplay
 {
@@ -33,57 +29,15 @@ typedef struct PartReplay
 } PartReplay;
 
 static Status
-advise_target(Archive *archive, Status status, int64_t revision)
+advise_target(Archive *archive, Status status)
 {
 	size_t length = strlen(archive->message);
 
-	(void) snprintf(archive->message + length, sizeof(archive->message) - length,
-					"; the last revision known to be reachable is %" PRId64
-					": to give up later writes, %s",
-					revision, archive_advise_revision(ADVICE_BUFFER, archive, revision));
+	(void) snprintf(
+		archive->message + length, sizeof(archive->message) - length,
+		"; the last revision known to be reachable is %" PRId64 ": to give up later writes, %s",
+		archive->revision, archive_advise_revision(ADVICE_BUFFER, archive, archive->revision));
 	return status;
-}
-
-static Status
-report_missing(Archive *archive, uint64_t reached, uint64_t next, int64_t revision)
-{
-	(void) archive_fail(archive, RUSD_NOT_FOUND, "",
-						"the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
-						reached + 1, next - 1);
-	return advise_target(archive, RUSD_NOT_FOUND, revision);
-}
-
-/* Without a replay, the last point before the first gap has the highest revision that is certain. */
-Status
-archive_report_gap(Archive *archive, uint64_t reached, uint64_t next)
-{
-	PartCursor cursor = {.archive = archive, .from_index = archive->index + 1};
-	int64_t revision = (int64_t) schema_newest_revision(archive->file);
-	ArchivedFile last[GAP_PARTS_MAX];
-	uint64_t end = archive->index, count = 0;
-	Status status;
-
-	while ((status = part_cursor_next(&cursor)) == RUSD_OK && cursor.part->first_index <= end + 1)
-	{
-		last[count++ % GAP_PARTS_MAX] = *cursor.part;
-		end = Max(end, cursor.part->last_index);
-	}
-	if (status == RUSD_OK)
-	{
-		reached = end;
-		next = cursor.part->first_index;
-	}
-	part_cursor_close(&cursor);
-	for (uint64_t i = 0; i < Min(count, GAP_PARTS_MAX) && status != RUSD_IO; i++)
-	{
-		PartHeader *header;
-
-		status = archive_read_part(archive, &last[i], false, &header);
-		revision = Max(revision, status == RUSD_OK ? header->last_revision : 0);
-		free(header);
-	}
-	/* An outage must not lead to advice that gives up more writes than necessary. */
-	return status == RUSD_IO ? status : report_missing(archive, reached, next, Max(revision, 1));
 }
 
 static Status
@@ -250,22 +204,29 @@ archive_replay(Archive *archive, ArchiveApply *apply, void *arg)
 		status = fault_raise(&replay.fault, archive);
 		/* A list of changes continues at a later backup. */
 		return status == RUSD_DAMAGED && archive->purpose != PURPOSE_CHANGES
-				   ? advise_target(archive, status, archive->revision)
+				   ? advise_target(archive, status)
 				   : status;
 	}
 	if (replay.read_index < archive->listed.wal_end)
-		return report_missing(archive, replay.read_index,
-							  next_index != 0 ? next_index : archive->listed.wal_end + 1,
-							  archive->revision);
-	return archive_has_target(archive) ? RUSD_END : RUSD_OK;
+		return advise_target(
+			archive, archive_fail(archive, RUSD_NOT_FOUND, "",
+								  "the WAL part with entries %" PRIx64 " to %" PRIx64 " is missing",
+								  replay.read_index + 1,
+								  next_index != 0 ? next_index - 1 : archive->listed.wal_end));
+	if (*archive->doubt == '\0')
+		return archive_has_target(archive) ? RUSD_END : RUSD_OK;
+	/* [restore-7]  Only the replay knows the revision with which an operator can accept the loss. */
+	return advise_target(archive,
+						 archive_fail(archive, RUSD_INVALID, "", NOT_LATEST "%s", archive->doubt));
 }
 
-/* --archive-command can leave two histories in one directory, which diverge before the backup. */
-void
-archive_find_fork(Archive *archive)
+/* Below level 21, --archive-command can mix two histories that diverge before the backup. */
+bool
+archive_has_fork(Archive *archive)
 {
 	const ArchivedFiles *listed = &archive->listed;
 	const ArchivedFile *furthest = NULL;
+	bool has_fork = false;
 
 	for (uint32_t i = 0; i < listed->count && listed->files[i].first_index <= archive->index; i++)
 	{
@@ -277,10 +238,11 @@ archive_find_fork(Archive *archive)
 		if (furthest != NULL && file->first_index <= furthest->last_index &&
 			archive_read_part(archive, furthest, true, &one) == RUSD_OK &&
 			archive_read_part(archive, file, true, &other) == RUSD_OK && part_conflicts(one, other))
-			archive->fork_index = file->first_index;
+			has_fork = true;
 		free(one);
 		free(other);
 		if (furthest == NULL || file->last_index > furthest->last_index)
 			furthest = file;
 	}
+	return has_fork;
 }

@@ -31,7 +31,7 @@ extern bool storage_fail(Storage *storage, const char *format, ...) printf_like(
 extern bool storage_next_name(const char **names, char name[NAME_BYTES]);
 /* A StorageSource whose argument points to a file descriptor. */
 extern ssize_t storage_read_from(void *file, uint8_t *data, size_t capacity);
-/* Moves up to `limit` bytes.  Returns their number, or -1 with errno. */
+/* Returns the bytes moved, or -1 with errno.  A NULL source yields zeros; a NULL sink discards. */
 extern int64_t storage_pump(StorageSource *source, void *from, StorageSink *sink, void *to,
 							uint64_t limit);
 /* Writes exactly `bytes` to a file, or returns false with errno. */

@@ -61,13 +61,17 @@ storage_write_to(void *file, const uint8_t *data, size_t length)
 int64_t
 storage_pump(StorageSource *source, void *from, StorageSink *sink, void *to, uint64_t limit)
 {
-	uint8_t piece[32 * 1024];
+	uint8_t piece[32 * 1024] = {0};
 	uint64_t moved = 0;
-	ssize_t got;
 
-	while (moved < limit && (got = source(from, piece, Min(sizeof(piece), limit - moved))) != 0)
+	while (moved < limit)
 	{
-		if (got < 0 || !sink(to, piece, (size_t) got))
+		size_t wanted = Min(sizeof(piece), limit - moved);
+		ssize_t got = source != NULL ? source(from, piece, wanted) : (ssize_t) wanted;
+
+		if (got == 0)
+			break;
+		if (got < 0 || (sink != NULL && !sink(to, piece, (size_t) got)))
 			return -1;
 		moved += (uint64_t) got;
 	}

@@ -14,6 +14,7 @@
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
 #include "backup/catalog/summary.h"
+#include "base/utils/units.h"
 #include "etcdformat/bolt/schema.h"
 
 #define SMALL_WAL_BYTES (UINT64_C(32) << 20)
@@ -264,8 +265,7 @@ add_directory(Summary *summary, const char *directory, Cover *cover)
 	else
 		summary_fault(summary, &archive, status);
 	summary->was_refused |= *archive.listed.refusal != '\0';
-	archive_close_backup(&archive);
-	free(archive.listed.files);
+	archive_close(&archive);
 }
 
 /* ---- one history ---- */
@@ -298,18 +298,6 @@ is_wanted(const Summary *summary)
 		   directory->token != summary->catalog->token)
 		directory = summary_directory(summary, directory);
 	return directory != NULL && summary_directory(summary, summary->history) == NULL;
-}
-
-/* Only the archive above the directory of a history shows what has replaced that. */
-static bool
-names_one_history(const char *path)
-{
-	CatalogHistory named;
-
-	for (; *path != '\0'; path += Max(strcspn(path, ":/"), 1))
-		if (catalog_parse_history(path, &named))
-			return true;
-	return false;
 }
 
 /* A restore turns to an earlier directory only for a target before the first range of a later one. */
@@ -447,8 +435,9 @@ summary_next(Summary *summary)
 			(void) catalog_measure(catalog, &catalog->histories[i]);
 		if (catalog->has_files)
 		{
-			summary->is_current =
-				catalog->history_count == 0 && !names_one_history(catalog->storage->path);
+			/* Only the archive above the directory of a history shows what has replaced that. */
+			summary->is_current = catalog->history_count == 0 &&
+								  !catalog_parse_path(catalog->storage->path, &(CatalogHistory){0});
 			add_directory(summary, "", &NO_COVER);
 			return true;
 		}
@@ -539,24 +528,20 @@ row_add_ranges(const Summary *summary, const char *separator, char *row, size_t 
 const char *
 summary_format(const Summary *summary, const char *separator, char *row, size_t size)
 {
-	static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
-	double amount = (double) summary->bytes;
-	size_t unit = 0;
-
-	for (; amount >= 1000 && unit + 1 < lengthof(units); unit++)
-		amount /= 1000;
 	(void) snprintf(row, size, "%s", summary->history == NULL ? "." : "");
 	for (const CatalogHistory *directory = summary_directory(summary, NULL); directory != NULL;
 		 directory = summary_directory(summary, directory))
-		row_add(row, size, "%s%s", *row != '\0' ? " and " : "", directory->name);
+		row_add(row, size, "%s%s", *row != '\0' ? " and " : "",
+				*directory->name != '\0' ? directory->name : ".");
 	row_add(row, size, ": %s", summary_state(summary));
 	if (summary->replacer != NULL)
 		row_add(row, size, " by %s", summary->replacer->name);
 	row_add(row, size, "%s", separator);
 	if (summary->history != NULL)
 		row_add(row, size, "token %016" PRIx64 ", ", summary->history->token);
-	row_add(row, size, "%" PRIu64 " backup%s, %.*f %s%s%s%s", summary->backup_count,
-			summary->backup_count == 1 ? "" : "s", unit > 0, amount, units[unit],
+	row_add(row, size, "%" PRIu64 " backup%s, %s%s%s%s", summary->backup_count,
+			summary->backup_count == 1 ? "" : "s",
+			size_round((char[UNITS_TEXT_SIZE]){0}, (int64_t) summary->bytes),
 			summary->has_unreadable ? ", unreadable files" : "",
 			summary->has_corrupt ? ", corrupt or missing files" : "",
 			summary->was_refused ? ", has refused another cluster" : "");

@@ -365,30 +365,6 @@ apply_archived(void *arg, const WalRecordHeader *record)
 	return RUSD_OK;
 }
 
-/* Says how far the restore has come, and warns of every sign of later writes [restore-7]. */
-static void
-report_reached(const Archive *archive)
-{
-	const ArchivedFiles *listed = &archive->listed;
-	int64_t revision = archive->revision;
-
-	if (archive->reached_ms != 0)
-		log_info("replayed the archive", LOG_INTEGER("revision", revision),
-				 LOG_WALL("time-reached", archive->reached_ms * 1000000));
-	else
-		log_info("replayed the archive", LOG_INTEGER("revision", revision),
-				 LOG_TEXT("time-reached", "that of the backup"));
-	if (archive->fork_index != 0)
-		log_warn("the archive holds two histories: check that the backup is from the right one",
-				 LOG_ID("diverging-part", archive->fork_index));
-	if (*listed->refusal != '\0' && !archive_has_target(archive))
-		log_warn(
-			"this may not be the latest state: a restored, forced or copied cluster was refused "
-			"by this archive, so its later writes are missing",
-			LOG_ID("cluster-id", strtoull(listed->refusal + strlen(ARCHIVE_REFUSED), NULL, 16)),
-			LOG_WALL("last-refused", listed->refused_ns));
-}
-
 /* [restore-11] */
 static Status
 report_early_end(const Restore *restore)
@@ -419,6 +395,7 @@ apply_archive(Replay *replay)
 	const Restore *restore = replay->restore;
 	const RestoreCheck *check = restore->plan->check;
 	Archive *archive = restore->plan->archive;
+	LogField reached = LOG_TEXT("time-reached", "that of the backup");
 	Status status;
 
 	archive->revision = store_root(restore->store)->revision;
@@ -440,25 +417,19 @@ apply_archive(Replay *replay)
 		return restore_fail(restore, RUSD_NOT_FOUND,
 							"revision %" PRId64 " cannot be restored: the WAL skips to %" PRId64,
 							archive->target.revision, archive->revision);
+	if (archive->reached_ms != 0)
+		reached = LOG_WALL("time-reached", archive->reached_ms * 1000000);
 	if (restore->observe == NULL)
-		report_reached(archive);
+		log_info("replayed the archive", LOG_INTEGER("revision", archive->revision), reached);
 	return RUSD_OK;
-}
-
-static bool
-find_number(BoltFile *file, const char *name, uint64_t *number)
-{
-	Bytes value;
-
-	return bolt_find(file, schema_bucket_names[SCHEMA_META], name, &value) == RUSD_OK &&
-		   schema_take_number(value, number);
 }
 
 bool
 restore_place(BoltFile *file, uint64_t *index, uint64_t *cluster_id)
 {
-	return find_number(file, SCHEMA_META_INDEX, index) &&
-		   find_number(file, SCHEMA_META_CLUSTER, cluster_id);
+	*index = backup_meta_number(file, SCHEMA_META_INDEX, UINT64_MAX);
+	*cluster_id = backup_meta_number(file, SCHEMA_META_CLUSTER, UINT64_MAX);
+	return *index != UINT64_MAX && *cluster_id != UINT64_MAX;
 }
 
 Status

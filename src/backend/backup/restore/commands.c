@@ -144,6 +144,31 @@ restore_open_folder(const char *path)
 	return -1;
 }
 
+/*
+ * Equal IDs would mix up the archives of two clusters.  The cluster in the archive is either the lost
+ * one, or was restored on other machines by the same command, and has archived or tried to since.
+ */
+static bool
+restore_repeats_cluster(const RestorePlan *plan)
+{
+	const Archive *archive = plan->archive;
+	const char *refused_id = archive != NULL ? strchr(archive->listed.refusal, '-') : NULL;
+
+	if (archive == NULL || (archive->cluster_id != plan->founding.cluster_id &&
+							(refused_id == NULL || *archive->doubt == '\0' ||
+							 strtoull(refused_id + 1, NULL, 16) != plan->founding.cluster_id)))
+		return false;
+	log_error(
+		"the new cluster would have the same ID as one that has used this archive: if that "
+		"one runs, join it with remove-command and add-command, and start this member empty "
+		"with the flags that the latter prints; if it is lost, use a different "
+		"--initial-cluster-token on all members",
+		LOG_TEXT("remove-command", advice_remove_self(ADVICE_BUFFER, plan->founding.member_id)),
+		LOG_TEXT("add-command", advice_add_self(ADVICE_BUFFER)),
+		LOG_ID("cluster-id", plan->founding.cluster_id));
+	return true;
+}
+
 static bool
 restore_fill_directory(const char *folder, RestorePlan *plan, ControlRecord *control)
 {
@@ -155,17 +180,8 @@ restore_fill_directory(const char *folder, RestorePlan *plan, ControlRecord *con
 	if (config_initial_cluster(cluster) != RUSD_OK)
 		return false;
 	founders_make(cluster, &plan->founding);
-	/*
-	 * If the new cluster had the id of the old one, their archives would get mixed up, because both
-	 * have entries with the same indexes.
-	 */
-	if (plan->archive != NULL && plan->archive->cluster_id == plan->founding.cluster_id)
-	{
-		log_error("the new cluster would have the same ID as the old one, so their archives would "
-				  "collide: use a different --initial-cluster-token",
-				  LOG_ID("cluster-id", plan->founding.cluster_id));
+	if (restore_repeats_cluster(plan))
 		return false;
-	}
 	fs = fs_os_open(folder);
 	if (fs == NULL)
 	{

@@ -781,18 +781,14 @@ restore_highest_issued(const Restore *restore)
 	return Max(plan->issued, plan->archive->highest_revision);
 }
 
-/*
- * Finishes pending compactions and defragments, so that the member starts at its real size.  Even a
- * few uncompacted keys can have split most of the full leaves.
- */
 static Status
-restore_pack(Store *store)
+restore_finish_compaction(Store *store)
 {
 	Status status = RUSD_OK;
 
 	while (status == RUSD_OK && store_hurry_compaction(store))
 		status = store_background(store, 0);
-	return status == RUSD_OK ? restore_defragment(store) : status;
+	return status;
 }
 
 /* HashKV depends on the last compaction, so the store first catches up with the cluster's. */
@@ -808,8 +804,8 @@ restore_compare(Restore *restore)
 		return RUSD_OK;
 	if (live.compact_revision > store_root(restore->store)->compacted)
 		status = store_import_compaction(restore->store, live.compact_revision);
-	while (status == RUSD_OK && store_hurry_compaction(restore->store))
-		status = store_background(restore->store, 0);
+	if (status == RUSD_OK)
+		status = restore_finish_compaction(restore->store);
 	store_import_snapshot(restore->store, &snapshot);
 	if (status == RUSD_OK)
 		status = restore_hash_snapshot(&snapshot, 0, &own);
@@ -844,7 +840,10 @@ restore_fill(Restore *restore, Shm *shm)
 	if (status == RUSD_OK && restore->plan->check != NULL)
 		status = restore_compare(restore);
 	if (status == RUSD_OK)
-		status = restore_pack(restore->store);
+		status = restore_finish_compaction(restore->store);
+	/* Even a few uncompacted keys can have split most of the full leaves. */
+	if (status == RUSD_OK)
+		status = restore_defragment(restore->store);
 	if (status == RUSD_OK)
 		status = restore_require_skip(restore, 0);
 	if (status == RUSD_OK)
@@ -868,7 +867,11 @@ restore_save_lineage(const RestorePlan *plan, FileOps *fs)
 	/* In a file that etcd has used since, the position is etcd's. */
 	if (lineage.count == 0 && source.history_id != 0 && plan->log_path == NULL &&
 		backup_meta_number(plan->file, SCHEMA_META_HISTORY_INDEX, 0) == source.up_to.index)
+	{
+		if (plan->archive != NULL && plan->archive->listed.last_index > source.up_to.index)
+			source.up_to = (LogPosition){.index = plan->archive->listed.last_index};
 		lineage_add(&lineage, source);
+	}
 	return lineage.count == 0 || lineage_file_save(fs, lineage) ? RUSD_OK : RUSD_IO;
 }
 
@@ -929,27 +932,18 @@ restore_backup(const RestorePlan *plan, FILE *output, int64_t *revision, char *m
 {
 	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
 	Snapshot snapshot;
-	Shm *shm;
-	Status status;
+	Status status = restore_for_reading(&restore, &snapshot);
 
-	message[0] = '\0';
-	status = restore_begin_memory(&restore, &shm);
-	if (status == RUSD_OK)
-		status = restore_begin_store(&restore, shm);
-	if (status == RUSD_OK)
-		status = restore_set_level(&restore);
-	if (status == RUSD_OK)
-		status = restore_content(&restore);
 	if (status == RUSD_OK && plan->feed->root_hash != NULL)
 		status = restore_lock_down(&restore, plan->feed->root_hash);
-	while (status == RUSD_OK && store_hurry_compaction(restore.store))
-		status = store_background(restore.store, 0);
+	if (status == RUSD_OK)
+		status = restore_finish_compaction(restore.store);
 	if (status != RUSD_OK)
 		return restore_finish(&restore, status);
 	(void) store_publish(restore.store);
 	store_import_snapshot(restore.store, &snapshot);
 	*revision = snapshot.root.revision;
-	shm->recovered->cluster_id = plan->feed->cluster_id;
+	restore.shm->recovered->cluster_id = plan->feed->cluster_id;
 	return restore_finish(&restore, output != NULL ? restore_export(&snapshot, output) : RUSD_OK);
 }
 

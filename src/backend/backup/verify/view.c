@@ -68,14 +68,6 @@ view_open_file(FileOps *self, const char *name, int flags)
 	return -ENOENT;
 }
 
-static void
-view_close_file(FileOps *self, int file)
-{
-	FileOps *data = ((View *) self)->data;
-
-	data->close(data, file);
-}
-
 static ssize_t
 view_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset)
 {
@@ -95,30 +87,6 @@ view_pread(FileOps *self, int file, void *buffer, size_t length, uint64_t offset
 			view->unreadable_blocks++;
 	}
 	return (ssize_t) length;
-}
-
-static int64_t
-view_size(FileOps *self, int file)
-{
-	FileOps *data = ((View *) self)->data;
-
-	return data->size(data, file);
-}
-
-static const uint8_t *
-view_map(FileOps *self, int file, uint64_t length)
-{
-	FileOps *data = ((View *) self)->data;
-
-	return data->map(data, file, length);
-}
-
-static void
-view_unmap(FileOps *self, const uint8_t *bytes, uint64_t length)
-{
-	FileOps *data = ((View *) self)->data;
-
-	data->unmap(data, bytes, length);
 }
 
 typedef struct ViewListing
@@ -154,18 +122,17 @@ view_list(FileOps *self, const char *name, void (*visit)(void *arg, const char *
 Status
 view_open(View *view, const char *data_path, const char *wal_path)
 {
-	*view = (View){.ops = {.open = view_open_file,
-						   .close = view_close_file,
-						   .pread = view_pread,
-						   .size = view_size,
-						   .map = view_map,
-						   .unmap = view_unmap,
-						   .list = view_list},
+	*view = (View){.ops = {.open = view_open_file, .pread = view_pread, .list = view_list},
 				   .data = fs_os_open(data_path),
 				   .wal_prefix = "",
 				   .hidden_copy = -1};
 	if (view->data == NULL)
 		return report_error(data_path, "%s", strerror(errno));
+	/* The operating system's functions for an open file ignore their table. */
+	view->ops.close = view->data->close;
+	view->ops.size = view->data->size;
+	view->ops.map = view->data->map;
+	view->ops.unmap = view->data->unmap;
 	(void) snprintf(view->data_path, PATH_MAX, "%s", data_path);
 	if (*wal_path != '\0')
 		(void) snprintf(view->wal_path, PATH_MAX, "%s", wal_path);

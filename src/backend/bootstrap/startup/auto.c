@@ -15,6 +15,7 @@
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
+#include "base/utils/instant.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/archivehelper.h"
@@ -148,6 +149,10 @@ gather_settings(Candidate *candidate)
 	candidate->facts.restores = config.restore_from_archive;
 	candidate->facts.has_recovery_target =
 		*config.restore_to_time != '\0' || config.restore_to_revision != 0;
+	if (candidate->facts.has_recovery_target)
+		(void) snprintf(candidate->report.extra, sizeof(candidate->report.extra),
+						"%" PRId64 " %" PRIu64, config.restore_to_revision,
+						instant_of_parameter(config.restore_to_time));
 	candidate->facts.has_target =
 		candidate->facts.has_recovery_target || *config.restore_source != '\0';
 	/* With "new" this is the only look, because founders that start meanwhile fill the archive. */

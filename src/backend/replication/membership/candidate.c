@@ -128,6 +128,9 @@ classify_empty(const Candidate *c, const ProbeReport *report)
 		return PEER_MISMATCH;
 	if (report->member_id == 0)
 		return PEER_NOT_AUTO;
+	if (strcmp(report->extra, c->report.extra) != 0 &&
+		(c->facts.is_seed ? *report->extra != '\0' : c->next == 0 && *c->report.extra != '\0'))
+		return PEER_OTHER_TARGET;
 	if ((report->flags & PROBE_UNDECIDED) != 0)
 		return PEER_UNDECIDED;
 	if ((report->flags & PROBE_AWAITS_RESTORE) != 0)

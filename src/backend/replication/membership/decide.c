@@ -159,6 +159,7 @@ decide_among_empty(const StartFacts *f)
 	StartDecision own = decide_alone(f);
 	bool restores = own.action == START_RESTORE;
 
+	PEER_RULE(listed_in(f, IS(OTHER_TARGET)), TARGETS_DIFFER);
 	/* Of two members that have each seen a sign, neither must only point to the other. */
 	if (!restores && own.action != START_BOOTSTRAP)
 		return own;

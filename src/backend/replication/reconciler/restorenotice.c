@@ -19,16 +19,6 @@
 #define UPDATE_INTERVAL_NS UINT64_C(1000000000)
 #define RESTORED_NOTICE_MS (24 * UINT64_C(3600000))
 
-/* Returns true if the condition is new. */
-static bool
-notice_set(Condition condition, bool is_raised)
-{
-	if (is_raised)
-		return condition_raise(my_area, condition, CONDITION_NO_DETAIL);
-	(void) condition_clear(my_area, condition);
-	return false;
-}
-
 /* A seed whose clock was years ahead must not leave a notice for years. */
 static bool
 restore_is_recent(const RestoredRecord *record)
@@ -83,14 +73,16 @@ restore_notices_update(PageAccess *access, uint64_t now_ns)
 		return;
 	if (record.reached_ms != 0)
 		reached = LOG_WALL("time-reached", record.reached_ms * 1000000);
-	if (notice_set(CONDITION_RESTORED, restore_is_recent(&record)))
+	if (condition_set(my_area, CONDITION_RESTORED, restore_is_recent(&record), CONDITION_NO_DETAIL))
 		log_warn("this cluster was restored from an archive: any later writes are missing",
 				 LOG_TEXT("source", record.source), LOG_INTEGER("revision", record.revision),
 				 reached, LOG_WALL("restored-at", record.restored_ms * 1000000));
-	if (notice_set(CONDITION_RESTORED_WITHOUT_WITNESS, lacks_witness))
+	if (condition_set(my_area, CONDITION_RESTORED_WITHOUT_WITNESS, lacks_witness,
+					  CONDITION_NO_DETAIL))
 		log_warn("this cluster had a witness before it was restored: add one again",
 				 LOG_ID("member-id", record.witness_id));
-	if (notice_set(CONDITION_RESTORE_TARGET_UNUSED, target_is_unused(&record)))
+	if (condition_set(my_area, CONDITION_RESTORE_TARGET_UNUSED, target_is_unused(&record),
+					  CONDITION_NO_DETAIL))
 		log_warn("the data was not restored to --restore-to-time or --restore-to-revision: a "
-				 "target applies only once, and only if all members are empty");
+				 "target applies only if all members are empty");
 }

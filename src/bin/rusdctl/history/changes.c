@@ -65,7 +65,8 @@ open_stored_source(const ChangeQuery *query, bool has_archive)
 {
 	RestoreSource source =
 		has_archive
-			? archive_source(query->snapshot, query->archive, (RestoreTarget){.revision = 0}, true)
+			? archive_source(query->snapshot, query->archive, (RestoreTarget){.revision = 0},
+							 PURPOSE_CHANGES)
 			: (RestoreSource){.path = resolve_snapshot(query->snapshot, scratch_directory())};
 
 	if (source.path != NULL)

@@ -158,7 +158,7 @@ read_backup(const Origin *origin, Plan *plan)
 	RestoreTarget target = {origin->revision, origin->wall_ms};
 	RestoreSource source =
 		origin_has_archive(origin)
-			? archive_source(origin->snapshot, origin->archive, target, false)
+			? archive_source(origin->snapshot, origin->archive, target, PURPOSE_KEYS)
 			: (RestoreSource){.path = resolve_snapshot(origin->snapshot, scratch_directory())};
 	KeyFile keys = keyfile_temporary();
 	KeyExtract extract = {.ranges = plan->ranges,

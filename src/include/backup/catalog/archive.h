@@ -27,9 +27,10 @@ typedef struct RestoreTarget
 
 typedef enum ArchivePurpose
 {
-	PURPOSE_MANUAL,     /* warns of signs of later writes */
+	PURPOSE_KEYS,       /* only reads keys, so it warns of signs of later writes */
 	PURPOSE_CHANGES,    /* the same, but the target only selects the backup; none: the oldest */
-	PURPOSE_UNATTENDED, /* fails instead of those warnings */
+	PURPOSE_MANUAL,     /* fails instead of those warnings [restore-7] */
+	PURPOSE_UNATTENDED, /* the same, with advice for the server's flags */
 	PURPOSE_REHEARSAL   /* also fails instead of replacing a faulty backup by an older one */
 } ArchivePurpose;
 
@@ -81,7 +82,7 @@ struct Archive
 	uint64_t index, term, cluster_id; /* of the backup's last entry */
 	uint64_t stop_index;              /* the last entry up to the target time, or UINT64_MAX */
 	uint64_t stop_ms;                 /* the time in that entry */
-	uint64_t fork_index;              /* parts before the backup contradict each other here, or 0 */
+	char doubt[256];                  /* why the end may not be the latest state, or "" */
 	int64_t highest_revision;         /* in this history and the later ones */
 	bool is_older_history;            /* a later one has files, but begins after the target */
 	bool has_older_backup;            /* `since` has passed over it */
@@ -107,6 +108,8 @@ archive_has_target(const Archive *archive)
 
 /* Call archive_close() even after a failure. */
 extern Status archive_open(Archive *archive);
+/* Appends `lead` to the message, and a command to choose each current history, or else any. */
+extern void archive_advise_choices(Archive *archive, const char *lead);
 /* Passes the row of each history to archive->show. */
 extern void archive_show_histories(const Archive *archive);
 /* After the replay, returns what the restored cluster replaces. */
@@ -142,6 +145,11 @@ extern uint64_t archive_peek_term(Archive *archive, const ArchivedFile *file);
 extern uint64_t backup_meta_number(BoltFile *file, const char *name, uint64_t absent);
 /* Verifies the digest, and opens archive->backup in place of the previous one. */
 extern Status archive_open_backup(Archive *archive, const ArchivedFile *file);
+
+/* ---- compare.c ---- */
+
+/* Returns the tagged term of a listed entry, or 0.  Sets *resumes if a gap ends with that entry. */
+extern uint64_t archive_read_term(Archive *reader, uint64_t index, bool *resumes);
 
 /* ---- partcursor.c ---- */
 

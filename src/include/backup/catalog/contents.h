@@ -29,6 +29,7 @@ typedef struct ArchivedFiles
 	bool prefers_newest; /* of too many parts; else the oldest are kept */
 	uint32_t parts_max;  /* 0: ARCHIVED_PARTS_MAX */
 
+	const char *prefix;  /* during the listing; see catalog_prefix() */
 	ArchivedFile *files; /* all backups and the kept parts, sorted by first and last index */
 	uint32_t count;
 	uint32_t part_count;
@@ -39,7 +40,7 @@ typedef struct ArchivedFiles
 	uint64_t last_index;
 	ArchivedFile last_file; /* which has it; a part if possible */
 	uint64_t wal_end;       /* the last index in any part */
-	bool has_wrapped;
+	bool has_wrapped, has_prefixed, has_unfinished;
 	bool is_chosen;                /* it has ARCHIVE_CHOSEN */
 	uint64_t stored_ns;            /* of the file that was stored last */
 	char refusal[PART_NAME_BYTES]; /* the name of the newest ARCHIVE_REFUSED file, or "" */
@@ -55,7 +56,7 @@ extern bool archived_is_wrapped(const char *name);
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
 extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
 /* Returns the names of the chosen files, one per line, or NULL.  The caller frees them. */
-extern char *archived_names(const ArchivedFile *files, uint32_t count,
+extern char *archived_names(const char *prefix, const ArchivedFile *files, uint32_t count,
 							bool (*is_chosen)(const ArchivedFile *file, const void *arg),
 							const void *arg);
 
@@ -72,6 +73,9 @@ extern uint64_t archived_reach(const ArchivedFiles *listed, uint64_t index);
  */
 extern bool archived_expire(Storage *storage, const char *directory, uint64_t interval_ns,
 							uint32_t keep, uint64_t unproven_index);
+
+/* Removes the unfinished copies of files before `index`, and all that have the writer's ID. */
+extern bool archived_remove_unfinished(Storage *storage, const char *directory, uint64_t index);
 
 /* Makes room for one more item in the array at *list, which has `count`. */
 extern bool catalog_grow(void *list, uint32_t count, size_t size);

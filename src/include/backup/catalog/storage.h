@@ -65,7 +65,7 @@ extern bool storage_get(Storage *storage, const char *directory, const char *nam
 /* Streams the first `bytes` of each file that exists, in any order of files. */
 extern bool storage_get_heads(Storage *storage, const char *directory, const char *names,
 							  uint64_t bytes, StorageSink *sink, void *arg);
-/* Makes the files that exist readable in a local directory, as copies or symbolic links. */
+/* Copies the files that exist to a local directory.  The storage must be remote. */
 extern bool storage_download(Storage *storage, const char *directory, const char *names,
 							 const char *local);
 /* A StorageSink whose argument points to a file descriptor. */
@@ -77,7 +77,7 @@ extern bool storage_write_to(void *file, const uint8_t *data, size_t length);
  */
 extern PutResult storage_put(Storage *storage, const char *directory, const char *names,
 							 const char *local, bool replaces);
-/* Creates or replaces a file, whose source must yield `bytes`. */
+/* Creates or replaces a file, whose source must yield `bytes`.  NULL yields zeros. */
 extern bool storage_put_stream(Storage *storage, const char *directory, const char *name,
 							   uint64_t bytes, StorageSource *source, void *arg);
 /* Creates or replaces an empty file. */

@@ -78,6 +78,17 @@ extern void condition_report(BackendArea *own, Condition condition, uint64_t det
 							 uint64_t now_ns);
 /* Returns true if the caller had raised or reported the condition. */
 extern bool condition_clear(BackendArea *own, Condition condition);
+
+/* Raises or clears it.  Returns true if this has raised it. */
+static inline bool
+condition_set(BackendArea *own, Condition condition, bool is_raised, uint64_t detail)
+{
+	if (is_raised)
+		return condition_raise(own, condition, detail);
+	(void) condition_clear(own, condition);
+	return false;
+}
+
 /* For the postmaster: keeps the reports of a process that has exited. */
 extern void conditions_keep_ended(Shm *shm, uint32_t slot);
 /* For the postmaster, which has no area.  No other process may report this condition. */

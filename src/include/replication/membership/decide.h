@@ -30,6 +30,7 @@ typedef enum PeerState
 	PEER_AWAITS_RESTORE, /* has an archive for the seed to restore */
 	PEER_NEEDS_RESTORE,  /* the same, and forbids an empty cluster */
 	PEER_HAS_SIGN,
+	PEER_OTHER_TARGET, /* the seed would not restore the recovery target of the other one */
 	PEER_FORBIDS,
 	PEER_MISMATCH, /* another name or token */
 	PEER_NOT_AUTO,

@@ -61,7 +61,7 @@ typedef struct ProbeReport
 	uint64_t flags;
 	uint64_t file_digest; /* declared_digest() of a running member's --members-file */
 	char name[PROBE_NAME_BYTES];
-	char extra[PROBE_EXTRA_BYTES]; /* any text, such as the report for a takeover from etcd */
+	char extra[PROBE_EXTRA_BYTES]; /* a takeover's report, or an empty member's recovery target */
 } ProbeReport;
 
 /* What a leader says to a declared member.  Other senders leave it out, which reads as zeros. */

@@ -60,6 +60,9 @@ START_REASON(MIXED_MODES, "mixed-modes", BLOCK, "An empty member has `new`", "<m
 START_REASON(SILENT, "silent", BLOCK, "A probe has no answer", "<member> does not respond (<detail>)", "start that member, or check DNS, firewall and certificates")
 START_REASON(HALF_JOINED, "half-joined", BLOCK, "Only a member without a complete store is left",
 	"<member> lost its cluster before it had a complete copy", "stop <member>, run `rusdctl set-aside --data-dir=DATA_DIR` on that member, and start it again")
+START_REASON(TARGETS_DIFFER, "targets-differ", BLOCK, "A member has a recovery target that the seed lacks",
+	"this member and <member> differ in --restore-to-time or --restore-to-revision",
+	"to restore a target and give up the later writes, set it on all members; to restore the latest state, remove the target on all members")
 START_REASON(PEER_FORBIDS, "peer-forbids", BLOCK, "A member's flags forbid an empty cluster",
 	"<member> has --allow-bootstrap=false or a recovery target, or cannot use its --restore-source", "restore a backup, or remove the flag to start an empty cluster")
 START_REASON(ARCHIVES_DIFFER, "archives-differ", BLOCK, "A member awaits a restore that the seed cannot make",

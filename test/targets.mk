@@ -6,8 +6,10 @@
 CORES := $(shell nproc)
 # $(call build,ARGUMENTS) runs make on all cores.
 build = $(MAKE) -s --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,-j$(CORES)) $(1)
-# Debian's Python has the gRPC modules.
-PYTEST = MAKEFLAGS= /usr/bin/python3 -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
+# The tests run in build/venv, with the Python of .python-version.  A plain Debian lacks that, and uses its own packages.
+VENV_PYTHON := python$(file <.python-version)
+PYTHON = PATH="$(CURDIR)/build/venv/bin:$$PATH" $$([ -e build/venv/installed ] && echo python3 || echo /usr/bin/python3)
+PYTEST = MAKEFLAGS= $(PYTHON) -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
 quick-programs: all unit-programs
 server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
@@ -16,15 +18,17 @@ world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,fa
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: quick-programs server-programs test-programs world-programs large-programs
 
-# OpenTelemetry's protocol definitions, in the last version for protobuf 3.  Tests that lack them are skipped.
-otlp: build/otlp/opentelemetry
-build/otlp/opentelemetry:
-	python3 -m pip install --quiet --no-deps --target build/otlp opentelemetry-proto==1.27.0
-.PHONY: otlp
+# Only the first run needs the network, and the first after a change of these files.
+venv:
+	@if $(VENV_PYTHON) -c '' 2>/dev/null && ! cat .python-version test/requirements.txt | cmp -s - build/venv/installed; then \
+		$(VENV_PYTHON) -m venv --clear build/venv && \
+		build/venv/bin/pip install --quiet --disable-pip-version-check -r test/requirements.txt && \
+		cat .python-version test/requirements.txt >build/venv/installed; fi
+.PHONY: venv
 
 # $(call suite,TARGET,WHAT TO BUILD,PYTEST ARGUMENTS)
 define suite_rule
-$(1):
+$(1): venv
 	+@$$(call build,$(strip $(2)))
 	@$$(PYTEST) $(strip $(3))
 .PHONY: $(1)
@@ -96,7 +100,7 @@ $(call suite, check-locks, all, test/cluster/locks.py)
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
 $(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py test/clients/relisting.py test/clients/bystanders.py::test_api_server -n0)
-$(call suite, check-telemetry,        all otlp,             $(MANUAL) test/clients/telemetry.py -n0)
+$(call suite, check-telemetry,        all,                  $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
 $(call suite, check-large-restore,    all,                  --tiers=long test/cluster/archive_reading.py -n0 -s)
@@ -109,15 +113,15 @@ $(call suite, check-vm,               FORCE,                $(MANUAL) test/packa
 check-large-data-long:
 	+@$(MAKE) --no-print-directory check-large-data DATA=20GiB GROUP=1GiB SECONDS=600
 # SERVER names another rusd than this build's.
-compare-load: $(if $(SERVER),,$(BUILD)/rusd)
-	@test/bench/compare_load.py --server $(or $(SERVER),$(BUILD)/rusd) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(COMPARE)
+compare-load: venv $(if $(SERVER),,$(BUILD)/rusd)
+	@$(PYTHON) test/bench/compare_load.py --server $(or $(SERVER),$(BUILD)/rusd) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(COMPARE)
 .PHONY: compare-load
 
 # ---- other builds and modes ----
 sanitized = ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 $(1)
 check-asan:
 	+@$(call sanitized,check-world)
-# The runtime of gcc 12 cannot map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
+# The runtime may be unable to map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
 check-tsan:
 	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
 $(call suite, check-libfuzzer, libfuzzer-programs, $(MANUAL) $$(FUZZ_ONLY:%='test/fuzz/corpora.py::test_libfuzzer[%]'))
@@ -125,7 +129,7 @@ check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
 $(call suite, check-pooled, all inject-build, -m pooled)
 $(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compilers_agree)
 simulators:
-	+@$(foreach cc,gcc clang,$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
+	+@$(foreach cc,gcc $(CLANG),$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
 .PHONY: check-asan check-tsan check-large-data-long simulators
 
 # ---- the rotation: what CI adds to check and check-rest, in shards of similar duration ----
@@ -148,7 +152,7 @@ in_turn = status=0; for arguments in $(1); do echo "==== make $$arguments"; $(MA
 shard-modes:
 	+@$(call in_turn,check-tsan check-pooled check-clients)
 shard-clang:
-	+@$(call in_turn,'CC=clang check-unit' 'CC=clang check-regress' check-sim-compilers)
+	+@$(call in_turn,'CC=$(CLANG) check-unit' 'CC=$(CLANG) check-regress' check-sim-compilers)
 shard-fuzz: check-fuzz
 shard-compat: check-compat
 shard-libraries: check-libraries

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Speed and memory of rusd beside etcd and nghttpd, in one run on one machine.
 
     bench.py --server build/gcc/rusd --load build/gcc/test/bench/load [--etcd PATH] [--divide N] [PART ...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs random client programs in random environments, and fails where rusd is worse than etcd, or than without idle clients.
 
 Needs root and Go.

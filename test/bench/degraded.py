@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs rusd and etcd through a matrix of lasting faults.  Fails if rusd does not serve in a cell in which etcd does.  Needs root.
 
 test/bench/degraded.py

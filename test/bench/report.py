@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs the published benchmarks, and writes the tables and chart of doc/reference/benchmarks.md and the figures of the README.
 
 test/bench/report.py

@@ -8,17 +8,15 @@ from __future__ import annotations
 
 import argparse
 import difflib
-import importlib.util
 import os
 import re
 import subprocess
-import sys
 from collections.abc import Callable
 
 import pytest
 
 import regress
-from node import PATIENCE, Failure, Node, check, missing
+from node import DEBIAN_PYTHON, PATIENCE, Failure, Node, check, missing
 
 pytestmark = [pytest.mark.manual, pytest.mark.clients]
 
@@ -35,7 +33,7 @@ def through_etcdctl(server: str, etcdctl: str) -> str:
 
 def through_python(server: str) -> str:
     with Node(server) as node:
-        done = subprocess.run([sys.executable, os.path.join(HERE, "etcd3_script.py"), str(node.client)], capture_output=True, text=True, timeout=2 * PATIENCE)
+        done = subprocess.run([DEBIAN_PYTHON, os.path.join(HERE, "etcd3_script.py"), str(node.client)], capture_output=True, text=True, timeout=2 * PATIENCE)
         return done.stdout + done.stderr + "status %d\n" % done.returncode
 
 
@@ -52,6 +50,6 @@ def test_etcdctl(etcd, server, etcdctl):
 
 
 def test_python3_etcd3(etcd, server):
-    if not importlib.util.find_spec("etcd3"):
+    if subprocess.call([DEBIAN_PYTHON, "-c", "import etcd3"]) != 0:
         missing("python3-etcd3")
     compare(through_python, etcd, server)

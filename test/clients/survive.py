@@ -8,7 +8,6 @@ test/clients/survive.py
 from __future__ import annotations
 
 import collections
-import importlib.util
 import os
 import signal
 import subprocess
@@ -20,7 +19,7 @@ import pytest
 import order
 from certs import Authority
 from cluster import ELECTION_MS, Cluster, Member
-from node import TOP, Client, Tls, alive, check, children_of, missing, wait_until
+from node import DEBIAN_PYTHON, TOP, Client, Tls, alive, check, children_of, missing, wait_until
 
 pytestmark = [pytest.mark.manual, pytest.mark.clients, pytest.mark.busy]
 
@@ -162,7 +161,7 @@ def judge(program: Program, history: list[tuple[int, dict[str, str | None]]]) ->
 def command_of(name: str) -> list[str]:
     go, npm = os.path.join(BUILT, "survive"), os.path.join(BUILT, "npm", "survive.js")
     argv, is_installed = {"etcdctl": ([sys.executable, os.path.join(HERE, "survive_etcdctl.py")], True),
-                          "python3-etcd3": ([sys.executable, os.path.join(HERE, "survive_etcd3.py")], importlib.util.find_spec("etcd3")),
+                          "python3-etcd3": ([DEBIAN_PYTHON, os.path.join(HERE, "survive_etcd3.py")], subprocess.call([DEBIAN_PYTHON, "-c", "import etcd3"]) == 0),
                           "npm-etcd3": (["node", npm], os.path.exists(npm)),
                           "go-client": ([go], os.path.exists(go))}[name]
     return argv if is_installed else missing(name)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl at work (at_work.py); ETCDCTL in the environment names it.
 
     survive_etcdctl.py PREFIX ENDPOINTS [AUTHORITY CERTIFICATE KEY]

@@ -14,14 +14,13 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from filtered import stays_dumpable
 from monitored import get, plain
-from node import PATIENCE, Client, Node, Tls, children_of, free_ports, missing, standing_still, state_of, wait_until
+from node import DEBIAN_PYTHON, PATIENCE, Client, Node, Tls, children_of, free_ports, missing, standing_still, state_of, wait_until
 
 pytestmark = pytest.mark.slow
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to look into the processes")
@@ -237,6 +236,6 @@ def test_no_core_dumps(program):
 def test_unprivileged_tests_see_descriptors(program):
     """The router depends on that, and a run as root would not notice its loss."""
     script = "import node, os, sys\nwith node.Node(sys.argv[1], ports=list(map(int, sys.argv[2:]))) as one: print(os.readlink('/proc/%d/fd/0' % one.pid))"
-    done = subprocess.run([*AS_NOBODY, sys.executable, "-c", script, program, *map(str, free_ports(2))], cwd="test/lib",
+    done = subprocess.run([*AS_NOBODY, DEBIAN_PYTHON, "-c", script, program, *map(str, free_ports(2))], cwd="test/lib",
                           env={"PATH": os.defpath, "TMPDIR": os.environ["TMPDIR"], "RUSD_WAL_SEGMENT_SIZE": "4MiB"}, capture_output=True, text=True, check=False)
     assert done.stdout == "/dev/null\n", done.stderr

@@ -1,6 +1,6 @@
 """OpenTelemetry tracing: the same spans as etcd, the spans of waits, and collectors that fail.
 
-To record tracing-etcd.json again: RECORD=1 pytest-3 --server=ETCD test/cluster/tracing.py::test_as_etcd
+To record tracing-etcd.json again: RECORD=1 pytest --server=ETCD test/cluster/tracing.py::test_as_etcd
 
 test/cluster/tracing.py
 """

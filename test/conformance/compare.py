@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Hold random conversations (talks.py) with etcd and with rusd, and say where the answers differ.  The output is TAP.
 
 Each is recorded with etcd and replayed with rusd.  If it differs twice, all steps are left out that the difference does not need, and the rest is kept

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Replay recorded conversations with an etcd v3 server, and say where the answers differ.
 
 Needs Debian's python3-grpcio and python3-protobuf. README.md beside this file describes the format. The output is TAP.

@@ -42,6 +42,6 @@ libfuzzer-programs: $(FUZZ_ONLY:%=$(BUILD)/test/fuzz/%-libfuzzer)
 # The libFuzzer programs are a build of their own: clang, sanitizers, coverage of edges.
 fuzz: export FUZZ_SECONDS = $(or $(SECONDS),60)
 fuzz check-fuzz:
-	+@$(MAKE) --no-print-directory CC=clang ASAN=1 FUZZ=1 check-libfuzzer
+	+@$(MAKE) --no-print-directory CC=$(CLANG) ASAN=1 FUZZ=1 check-libfuzzer
 
 .PHONY: fuzz-programs libfuzzer-programs fuzz check-fuzz

@@ -32,6 +32,8 @@ from typing import Any, TypeVar
 from filtered import keep_inspectable
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
+# For what needs a module of Debian, or runs as a user who cannot read build/venv.
+DEBIAN_PYTHON = "/usr/bin/python3"
 sys.path.insert(0, os.path.join(TOP, "test", "conformance"))
 
 # Where a script starts a test in the background it ignores what a terminal sends, and so would all that the test starts and interrupts.

@@ -1,26 +1,22 @@
 """A trace collector on loopback, which decodes with the OpenTelemetry project's own definitions.
 
-They come from the PyPI package opentelemetry-proto, which "make otlp" installs in build/otlp.
+They come from the PyPI package opentelemetry-proto, which is in test/requirements.txt.
 
 test/lib/otlp.py
 """
 from __future__ import annotations
 
 import importlib
-import os
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import grpc
 
-from node import TOP, free_ports, missing, wait_until
+from node import free_ports, missing, wait_until
 
 SERVICE = "opentelemetry.proto.collector.trace.v1.TraceService"
 PARENT = "00f067aa0ba902b7"
 SERVER = 2                      # a span's kind
-
-sys.path.append(os.path.join(TOP, "build", "otlp"))
 
 
 def tracing_flags(address: str, rate: int = 0) -> list[str]:
@@ -78,7 +74,7 @@ class Collector(Sink):
         try:
             self.types = importlib.import_module("opentelemetry.proto.collector.trace.v1.trace_service_pb2")
         except ModuleNotFoundError:
-            missing("opentelemetry-proto (make otlp)")
+            missing("opentelemetry-proto (make venv)")
         self.spans: list[Span] = []
         self.received = b""
         self.headers: dict[str, str] = {}

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Links between the members of a cluster, in user space: each member is known to the others by an address of this router,
 which passes on what arrives, or delays it, or holds it back, for each direction between two members on its own.
 

@@ -13,9 +13,10 @@ import pytest
 import source
 from node import missing
 
+CLANG = "clang-22"
 TIDY_PARTS = 8                  # so that all cores share the work
 # Those of the shards, and those for debugging.  clang-tidy reports clang's warnings for all files of the plain build.
-VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "INJECT=1", "FAULTS=1", "CC=clang ASAN=1 FUZZ=1", "LIBRARIES=1"]
+VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "INJECT=1", "FAULTS=1", "CC=%s ASAN=1 FUZZ=1" % CLANG, "LIBRARIES=1"]
 
 pytestmark = [pytest.mark.smoke, pytest.mark.busy, pytest.mark.plain]
 
@@ -43,7 +44,7 @@ def run(tool, *arguments):
 
 
 def test_headers(run_tap, flags):
-    run_tap("test/lint/headers", flags, "gcc", "clang")
+    run_tap("test/lint/headers", flags, "gcc", CLANG)
 
 
 def test_circles(run_tap, flags, build):
@@ -53,13 +54,13 @@ def test_circles(run_tap, flags, build):
 @pytest.mark.parametrize("part", range(TIDY_PARTS))
 def test_clang_tidy(flags, part):
     for define, pattern in (([], r"^(src/backend|test)/.*\.c$"), (["-DFRONTEND"], r"^src/bin/.*\.c$")):
-        run("clang-tidy", "--quiet", *source.files(pattern)[part::TIDY_PARTS], "--", *flags.split(), *define)
+        run("clang-tidy-22", "--quiet", *source.files(pattern)[part::TIDY_PARTS], "--", *flags.split(), *define)
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant(run_tap, pytestconfig, variant):
-    if "CC=clang" in variant and not shutil.which("clang"):
-        missing("clang")
+    if CLANG in variant and not shutil.which(CLANG):
+        missing(CLANG)
     if variant == "LIBRARIES=1" and subprocess.run(["make", "-q", "current-libraries"]).returncode != 0:
         missing("a current OpenSSL (make current-libraries)")
     run_tap("test/lint/variants", pytestconfig.option.build, *variant.split())
@@ -94,8 +95,7 @@ def test_gofmt():
 
 
 def test_ruff():
-    """Debian has no package, so .ci/run installs a pinned version into build/."""
-    run("build/ruff/bin/ruff", "check", "--no-cache", "--output-format", "concise", *python_files())
+    run("ruff", "check", "--no-cache", "--output-format", "concise", *python_files())
 
 
 def test_mypy():

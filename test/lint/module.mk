@@ -12,12 +12,12 @@ $(BUILD)/test/lint/docs: $(DOCS_OBJS)
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(UTILS_LIBS)
 
 docs: $(BUILD)/test/lint/docs
-	test/lint/make-docs $<
+	$(PYTHON) test/lint/make-docs $<
 	contrib/monitoring/make-dashboard >contrib/monitoring/dashboard.json
 
 # The flags with which the checks parse the sources.
 $(BUILD)/lint-flags: $(FLAGS_FILE)
-	@echo '$(BASE_CFLAGS) -I$(BUILD)/gen/proto' >$@
+	@echo '$(filter-out $(GCC_ONLY),$(BASE_CFLAGS)) -I$(BUILD)/gen/proto' >$@
 lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H) $(DICTIONARY_INC)
 
 # For test/lint/variants.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Records the data of an etcd version for snapshots.py (snapshots/README).
 
 test/regress/record_snapshots.py

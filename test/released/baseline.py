@@ -9,13 +9,12 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
 import pytest
 
-from node import TOP, check, missing
+from node import DEBIAN_PYTHON, TOP, check, missing
 
 SCRIPTS = "test/regress/regress.py"
 CHART = "test/kubernetes/chart.py"
@@ -67,7 +66,8 @@ def prepare(commit, entries):
 def execute(tree, argv, **variables):
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     environment.update(variables, GIT_DIR=git("rev-parse", "--absolute-git-dir").decode().strip(), PYTHONDONTWRITEBYTECODE="1")
-    return subprocess.run([sys.executable, *argv], cwd=tree, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    # The release was tested with Debian's modules.
+    return subprocess.run([DEBIAN_PYTHON, *argv], cwd=tree, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace")
 
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Records data directories, a snapshot and archives, with their expected contents, for all later versions to open.
 
     make_set.py                                             build/gcc; replaces the set of the unreleased level

@@ -105,5 +105,5 @@ def test_scenarios(build, run_tap):
 def test_compilers_agree():
     """A seed gives the same run with gcc and with clang."""
     gcc, clang = (re.findall(r".*hash.*", subprocess.check_output(["build/%s/test/sim/simulator" % cc, "--seeds", "32", "--first", "900001", "--jobs", "1"], text=True))
-                  for cc in ("gcc", "clang"))
+                  for cc in ("gcc", "clang-22"))
     assert gcc and gcc == clang

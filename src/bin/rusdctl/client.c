@@ -41,7 +41,7 @@ struct Rpc
 	int64_t deadline; /* INT64_MAX if there is none */
 };
 
-static _Thread_local Rpc *newest_stream; /* NULL once it is closed */
+static thread_local Rpc *newest_stream; /* NULL once it is closed */
 
 /* ==== the connection ==== */
 

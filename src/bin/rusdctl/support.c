@@ -79,7 +79,7 @@ typedef struct Kept
 	max_align_t data[];
 } Kept;
 
-static _Thread_local Kept *kept;
+static thread_local Kept *kept;
 
 void *
 ctl_alloc(size_t size)

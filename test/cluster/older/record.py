@@ -1,7 +1,7 @@
 """Records the archives next to this file with the release that they are named after.  Tests only read them.
 
     make build/released/rusd-288c6b6
-    pytest-3 --tiers=manual -n0 test/cluster/older/record.py
+    pytest --tiers=manual -n0 test/cluster/older/record.py
 
 test/cluster/older/record.py
 """

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs workloads on a fresh kubelet node, and saves what Kubernetes has stored for them (README here).
 
     collect.py training | held-out

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Trains a compression dictionary on training.xz with zstd's fastCover, and writes its raw content (README here).
 
     train.py OUTPUT

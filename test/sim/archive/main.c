@@ -100,7 +100,7 @@ violation(const char *rule, const char *format, ...)
 }
 
 /* The linker's --wrap dictates the name.  NOLINTBEGIN(bugprone-reserved-identifier) */
-extern __typeof__(log_write) __wrap_log_write;
+extern typeof(log_write) __wrap_log_write;
 
 /* The operator reads advice from the server log. */
 void

@@ -430,7 +430,7 @@ static void
 digests(void **state)
 {
 	/* echo -n abcdefghijklmnop | sha256sum */
-	static const uint8_t right[TOKEN_DIGEST_BYTES] =
+	__attribute__((nonstring)) static const uint8_t right[TOKEN_DIGEST_BYTES] =
 		"\xf3\x9d\xac\x6c\xba\xba\x53\x5e\x2c\x20\x7c\xd0\xcd\x8f\x15\x49"
 		"\x74\x22\x3c\x84\x8f\x72\x7f\x98\xb3\x56\x4c\xea\x56\x9b\x41\xcf";
 	uint8_t digest[TOKEN_DIGEST_BYTES];

@@ -197,7 +197,7 @@ what_is_refused(void **state)
 extern char *__real_crypt_rn(const char *secret, const char *setting, void *room, int bytes);
 extern char *__wrap_crypt_rn(const char *secret, const char *setting, void *room, int bytes);
 
-static _Thread_local char hashed_with[8];
+static thread_local char hashed_with[8];
 
 char *
 __wrap_crypt_rn(const char *secret, const char *setting, void *room, int bytes)

@@ -89,7 +89,7 @@ add_member(uint64_t id, bool learner, const char *name)
 
 	entry.head.name_length = entry.name_length = (uint32_t) length;
 	memcpy(entry.name, name, length);
-	(void) fixture_entry(fixture, ENTRY_MEMBER, &entry, offsetof(__typeof__(entry), name) + length);
+	(void) fixture_entry(fixture, ENTRY_MEMBER, &entry, offsetof(typeof(entry), name) + length);
 	store_publish(fixture->store);
 }
 

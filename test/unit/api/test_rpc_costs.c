@@ -22,9 +22,9 @@ static uint64_t charges, user_reads, permission_reads;
 
 /* ---- counting ---- */
 
-extern __typeof__(cpu_throttle_charge) __real_cpu_throttle_charge, __wrap_cpu_throttle_charge;
-extern __typeof__(auth_find_user) __real_auth_find_user, __wrap_auth_find_user;
-extern __typeof__(auth_read_permission) __real_auth_read_permission, __wrap_auth_read_permission;
+extern typeof(cpu_throttle_charge) __real_cpu_throttle_charge, __wrap_cpu_throttle_charge;
+extern typeof(auth_find_user) __real_auth_find_user, __wrap_auth_find_user;
+extern typeof(auth_read_permission) __real_auth_read_permission, __wrap_auth_read_permission;
 
 uint64_t
 __wrap_cpu_throttle_charge(CpuAccounts *accounts, ClientCpuUsage *use, ClientId client,

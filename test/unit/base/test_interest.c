@@ -394,7 +394,7 @@ pooled_backend_gets_one_signal_per_batch(void **state)
 		atomic_store(&world->shm->latches[watcher->slot].pid, 2 + i % 2);
 		atomic_store(&world->shm->latches[watcher->slot].sleeping, LATCH_SLEEPS_POOLED);
 	}
-	signals = (__typeof__(signals)){.world = world};
+	signals = (typeof(signals)){.world = world};
 	put(world, "key");
 	signals.world = NULL;
 	assert_int_equal(signals.to[2], 1);

@@ -21,7 +21,7 @@ set_up(void **state)
 	assert_non_null(c);
 	c->shm = calloc(1, sizeof(*c->shm));
 	assert_non_null(c->shm);
-	c->shm->timeline = aligned_alloc(_Alignof(Timeline), sizeof(Timeline));
+	c->shm->timeline = aligned_alloc(alignof(Timeline), sizeof(Timeline));
 	assert_non_null(c->shm->timeline);
 	atomic_store(&c->shm->timeline->late_index, 0);
 	atomic_store(&c->shm->timeline->late_after_ns, 0);

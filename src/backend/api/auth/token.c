@@ -87,8 +87,7 @@ read_index(Bytes text, uint64_t *index)
 	{
 		uint8_t digit = (uint8_t) (text.data[i] - '0');
 
-		if (digit > 9 || __builtin_mul_overflow(*index, 10, index) ||
-			__builtin_add_overflow(*index, digit, index))
+		if (digit > 9 || ckd_mul(index, *index, 10) || ckd_add(index, *index, digit))
 			return false;
 	}
 	return true;

@@ -237,8 +237,7 @@ downgrade_take_number(const char **at, const char *end, int64_t *number)
 
 	*number = 0;
 	for (; *at < end && **at >= '0' && **at <= '9'; (*at)++)
-		if (__builtin_mul_overflow(*number, 10, number) ||
-			__builtin_add_overflow(*number, **at - '0', number))
+		if (ckd_mul(number, *number, 10) || ckd_add(number, *number, **at - '0'))
 			return false;
 	return *at > start;
 }

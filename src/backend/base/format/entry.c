@@ -16,7 +16,7 @@
 #include "base/format/walformat.h"
 
 /* Integers are written to disk and into messages in the byte order of memory. */
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rusd needs a little-endian processor");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rusd needs a little-endian processor");
 
 /* entry_describe() shows at most this many bytes of a key. */
 #define SHOWN_BYTES 32

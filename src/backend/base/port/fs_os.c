@@ -658,8 +658,7 @@ fs_free_bytes(int file)
 	if (fstatvfs(file, &disk) != 0)
 		return -errno;
 	/* Some file systems without a size report no blocks, and others the largest number. */
-	if (disk.f_blocks == 0 || disk.f_frsize == 0 ||
-		__builtin_mul_overflow(disk.f_bavail, disk.f_frsize, &bytes))
+	if (disk.f_blocks == 0 || disk.f_frsize == 0 || ckd_mul(&bytes, disk.f_bavail, disk.f_frsize))
 		return -EOPNOTSUPP;
 	return bytes;
 }

@@ -11,7 +11,7 @@
 
 #include "base/port/mapped.h"
 
-static _Thread_local sigjmp_buf *volatile copy_in_progress;
+static thread_local sigjmp_buf *volatile copy_in_progress;
 
 bool
 mapped_copy(void *to, const void *from, size_t length)

@@ -262,8 +262,7 @@ parse_magnitude(const char *text, uint64_t *value)
 		if (digit >= base)
 			return PARSE_ERROR ": it must be a whole number";
 		separable = true;
-		if (__builtin_mul_overflow(sum, (uint64_t) base, &sum) ||
-			__builtin_add_overflow(sum, (uint64_t) digit, &sum))
+		if (ckd_mul(&sum, sum, (uint64_t) base) || ckd_add(&sum, sum, (uint64_t) digit))
 			return "value out of range";
 	}
 	*value = sum;

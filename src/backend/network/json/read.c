@@ -281,7 +281,7 @@ static bool
 scale(uint64_t *magnitude, uint64_t zeros)
 {
 	for (; *magnitude != 0 && zeros > 0; zeros--)
-		if (__builtin_mul_overflow(*magnitude, 10, magnitude))
+		if (ckd_mul(magnitude, *magnitude, 10))
 			return false;
 	return true;
 }
@@ -308,9 +308,8 @@ json_text_take_digits(const uint8_t *at, const uint8_t *end, Number *number, boo
 		zeros++;
 		if (*at == '0')
 			continue;
-		number->fits &=
-			scale(&number->magnitude, zeros) &&
-			!__builtin_add_overflow(number->magnitude, (uint64_t) (*at - '0'), &number->magnitude);
+		number->fits &= scale(&number->magnitude, zeros) &&
+						!ckd_add(&number->magnitude, number->magnitude, (uint64_t) (*at - '0'));
 		zeros = 0;
 	}
 	number->exponent = places + (int64_t) zeros;

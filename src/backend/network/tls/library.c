@@ -69,7 +69,7 @@ tls_erase_freed(bool wanted)
 const char *
 tls_library_error(void)
 {
-	static _Thread_local char code[128];
+	static thread_local char code[128];
 	unsigned long error = ERR_get_error();
 	const char *reason = ERR_reason_error_string(error);
 

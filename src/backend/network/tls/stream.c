@@ -15,7 +15,7 @@
 #define CONTROL_RECORDS_MAX 32
 
 /* Records without application data in the current tls_read() or stream_peek(). */
-static _Thread_local int control_records;
+static thread_local int control_records;
 
 void
 stream_plain(Stream *stream, int socket)

@@ -19,7 +19,7 @@
 /* Returns a pointer to the variable, which is initially zeroed. */
 #define LARGE_STATIC(type)                                                                         \
 	__extension__({                                                                                \
-		static __typeof__(type) *variable;                                                         \
+		static typeof(type) *variable;                                                             \
                                                                                                    \
 		if (unlikely(variable == NULL))                                                            \
 			variable = calloc(1, sizeof(*variable));                                               \

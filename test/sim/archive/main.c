@@ -147,7 +147,7 @@ run_seed(uint64_t seed)
 	world.settings.interval_ns = percent(60) ? (30 + below(90)) * NS_PER_S : 0;
 	world.settings.keep = (uint32_t) below(3);
 	world.settings.keep_bytes = (percent(30) ? 64 : 10240) * MIB;
-	world.resolution_ns = NS_PER_S;
+	world.resolution_ns = (percent(25) ? 60 : 1) * NS_PER_S;
 	world.copy_random.state = ~seed;
 	world.volume_bytes = (percent(50) ? 400 : 10240) * MIB;
 	world.write_percent = (uint32_t) below(percent(30) ? 100 : 15);

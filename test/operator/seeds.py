@@ -73,7 +73,7 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=1 state=auto archive=yes: audit; rewind gap; rewind level; rewind time",
     "members=3 state=auto archive=bucket auto-restore=yes: mark; audit; stop m1; stop m2; stop m3; set-aside m1; set-aside m2; target revision; "
     "recover m1,m2,m3; write"],
-    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "failed-restores", "forgotten-member"])
+    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy", "failed-restores", "forgotten-member"])
 def test_archive_plan(program, directory, steps):
     """Shorter than the archive seeds, which the long tier runs."""
     if "archive=yes" not in steps and not shutil.which("rclone"):

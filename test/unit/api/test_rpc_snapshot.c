@@ -128,8 +128,11 @@ static Status
 take_one(Client *client)
 {
 	Text bytes = {0};
-	Status status = stream_take(client, &bytes);
+	Status status;
 
+	/* It reads a batch of versions in several turns. */
+	while ((status = stream_take(client, &bytes)) == RUSD_AGAIN)
+		turn();
 	text_free(&bytes);
 	return status;
 }

@@ -210,7 +210,7 @@ def test_exceptions_name_conversations(exceptions):
     check(not unknown, "follower-exceptions: no such conversation: %s" % " ".join(sorted(unknown)))
 
 
-@pytest.mark.parametrize("scenario", conversations())
+@pytest.mark.parametrize("scenario", list(conversations()))
 def test_follower(program, authority, exceptions, scenario):
     cert, key = authority.issue("member", ip="127.0.0.1")
     peer_flags = ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authority.cert, "--peer-client-cert-auth"]

@@ -32,7 +32,7 @@ def conversations():
         yield pytest.param(scenario, id=scenario["name"], marks=[getattr(pytest.mark, name) for name in marks])
 
 
-@pytest.mark.parametrize("scenario", conversations())
+@pytest.mark.parametrize("scenario", list(conversations()))
 def test_replay(program, directory, scenario):
     _, diffs = vectors.run(scenario, lambda flags: vectors.Server(shlex.quote(program) + vectors.PLACE + FLAGS, flags, None, directory),
                            keep_going=scenario["name"] in EXEMPT)

@@ -1,6 +1,6 @@
 """Compressed values: members with different settings, backups and restores of a full store, and a corrupt frame.
 
-test/cluster/compression.py
+test/cluster/compressed.py
 """
 import contextlib
 import itertools

@@ -6,7 +6,6 @@ import base64
 import contextlib
 import json
 import os
-import socket
 import subprocess
 import tty
 
@@ -121,21 +120,17 @@ def test_diff(store, tmp_path):
     assert '"diff": executable file not found' in store.run("history", "p", "--diff", wrapper=["env", "PATH=/nonexistent"], status=1).stderr
 
 
-def test_watch_answers_pings_while_it_decodes(ctl, program, tmp_path):
-    with Node(program, ["--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=2s"]) as node:
+@pytest.mark.parametrize("command", ["watch", "history"])
+def test_slow_decoder_outlasts_the_connection(ctl, program, tmp_path, command):
+    """No ping is answered while a decoder runs.  The command resumes, and shows each change once."""
+    with Node(program, ["--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=1s"]) as node:
         store = Store(ctl, node)
-        store.fill({b"k": b"v"})
+        store.fill({b"k%d" % number: b"%d" % number for number in range(5)})
         gated = "--decoder=sh -c 'touch {0}/began; until [ -e {0}/open ]; do sleep 0.1; done; cat'".format(tmp_path)
-        with running(store, "watch", "-i", gated, "--debug", "--command-timeout=10m", stdin=subprocess.PIPE, stderr=subprocess.PIPE) as watch:
-            os.write(watch.stdin.fileno(), b"watch k --rev=1\n")
+        with running(store, command, "k", "--prefix", gated, "--command-timeout=10m", *["--rev=1"] * (command == "watch")) as process:
             wait_until((tmp_path / "began").exists, "the decoder")
-            # The server closes a later connection that answers no pings.
-            with socket.create_connection(("127.0.0.1", int(node.endpoint.rsplit(":")[-1])), PATIENCE) as silent:
-                silent.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0" b"\0\0\0\4\1\0\0\0\0")
-                while silent.recv(4096):
-                    pass
+            wait_until(lambda: '"Watches" : 1' not in store.run("activity", "-w", "fields").stdout, "the server closes the connection", every=0.5)
             (tmp_path / "open").touch()
-            store.run("put", "k", "w")
-            assert lines(watch, 6) == b"PUT\nk\nv\nPUT\nk\nw\n"
-            watch.kill()
-            assert watch.stderr.read().count(b": connected") == 1
+            store.client.put(b"k5", b"5")
+            shown = lines(process, 6 * 3).splitlines()
+        assert [int(line) for line in shown if line.isdigit()] == list(range(6 if command == "watch" else 5))

@@ -16,8 +16,6 @@
 /* As in etcdctl.  etcd closes the connection of a client that pings more often than every 5 s. */
 #define KEEPALIVE_MIN_NS 10000000000
 #define NEVER (INT64_MAX / 2) /* a duration that can be added to a time */
-/* Flow control never holds the server back, so rpc_poll() stops reading here. */
-#define READ_AHEAD_BYTES (16 << 20)
 
 struct Client
 {
@@ -40,8 +38,6 @@ struct Rpc
 	LinkCall *call;
 	int64_t deadline; /* INT64_MAX if there is none */
 };
-
-static thread_local Rpc *newest_stream; /* NULL once it is closed */
 
 /* ==== the connection ==== */
 
@@ -287,18 +283,7 @@ rpc_begin(Client *c, const RpcMethod *method, int64_t timeout_ns)
 Rpc *
 rpc_open(Client *client, const RpcMethod *method)
 {
-	return newest_stream = rpc_begin(client, method, 0);
-}
-
-void
-rpc_poll(struct pollfd *fds, size_t count, int64_t deadline)
-{
-	if (newest_stream != NULL && newest_stream->client->lost == RPC_OK &&
-		link_call_unread_bytes(newest_stream->call) < READ_AHEAD_BYTES)
-		client_wait(newest_stream->client, fds, count, deadline);
-	else if (poll(fds, count, (int) Min(Max(deadline - client_now(), 0) / NS_PER_MS + 1, 1000)) < 0)
-		for (size_t i = 0; i < count; i++)
-			fds[i].revents = 0;
+	return rpc_begin(client, method, 0);
 }
 
 void
@@ -352,8 +337,6 @@ rpc_ended(Rpc *rpc, int *code, const char **why)
 void
 rpc_close(Rpc *rpc)
 {
-	if (rpc == newest_stream)
-		newest_stream = NULL;
 	if (rpc != NULL)
 		link_call_close(rpc->call);
 	free(rpc);

@@ -49,10 +49,13 @@ capture_output(const Program *program, struct pollfd fds[3], Capture captures[2]
 
 	while (!program_has_ended(program) || fds[0].fd >= 0 || fds[1].fd >= 0)
 	{
-		if (client_now() >= deadline)
+		int64_t left_ms = (deadline - client_now()) / NS_PER_MS;
+
+		if (left_ms <= 0)
 			return ctl_printf("timed out after %s (--command-timeout)",
 							  go_duration(ctl.command_timeout));
-		rpc_poll(fds, 3, deadline);
+		if (poll(fds, 3, (int) Min(left_ms, INT_MAX)) < 0)
+			continue;
 		for (int i = 0; i < 2; i++)
 		{
 			char buffer[1 << 16];

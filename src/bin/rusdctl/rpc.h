@@ -118,12 +118,6 @@ extern int client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error);
  */
 extern Rpc *rpc_open(Client *client, const RpcMethod *method);
 
-/*
- * Waits like poll(), and may return early.  Meanwhile it serves the newest open stream, so that the
- * server's pings are answered, unless that stream has many unread responses.
- */
-extern void rpc_poll(struct pollfd *fds, size_t count, int64_t deadline);
-
 /* Copies a request.  The next client_wait() or client_receive() sends it. */
 extern void rpc_send(Rpc *rpc, const ProtobufCMessage *request);
 

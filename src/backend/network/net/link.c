@@ -875,12 +875,6 @@ link_call_append(LinkCall *call, size_t length)
 	return space;
 }
 
-size_t
-link_call_unread_bytes(const LinkCall *call)
-{
-	return queue_length(&call->responses);
-}
-
 bool
 link_call_has_response(const LinkCall *call)
 {

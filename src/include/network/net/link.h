@@ -140,7 +140,6 @@ extern bool link_call_next(LinkCall *call, Bytes *message);
 /* Ends the call with a local error and drops its unread responses.  The first such error stays. */
 printf_like(3, 4) extern void link_call_fail(LinkCall *call, int code, const char *format, ...);
 extern bool link_call_has_response(const LinkCall *call);
-extern size_t link_call_unread_bytes(const LinkCall *call);
 /* Returns true, and sets *result, if the call has ended.  Responses may still be unread. */
 extern bool link_call_ended(const LinkCall *call, LinkCallResult *result);
 /* Cancels the call if necessary, and frees it.  All calls must be closed before their link. */

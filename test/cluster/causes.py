@@ -154,6 +154,10 @@ def test_period(ctl: str, program: str) -> None:
         wait_until(lambda: "a/" in run(ctl, node, "rusdctl usage --writers", user=""), "the put is counted", every=0.5)
         check(before - 1 < since("24h") / 1000 < time.time(), "the period begins before the member")
         check(since("24h") == since("0") == since("2020-01-01T00:00:00Z") == since(time.strftime("%H:%M", time.localtime(before - 60))), "the periods differ")
+        check("Using --since 2020-01-01T00:00:00Z" in shell(ctl, node, "rusdctl usage --since 2020-01-01T01:00:00+01", user="").stderr, "the time is not shown")
+        for text in "5m", "-5m", "'5 minutes ago'":
+            fields = run(ctl, node, "rusdctl usage -w fields --since=" + text, user="")
+            check(before - 1 < int(re.search(r'"Since" : (\d+)', fields)[1]) / 1000 + 300 < time.time() + 1, fields)
         for options, message in ("--since 2099-01-01T00:00:00Z", "is in the future"), ("--since soon", "is not a time"), ("--sort size", "invalid --sort"):
             done = shell(ctl, node, "rusdctl usage " + options, user="")
             check(done.returncode != 0 and message in done.stderr and not done.stdout, done)

@@ -10,11 +10,11 @@
 #include <stdarg.h>
 
 #include "base/port/clock.h"
-#include "base/utils/instant.h"
 #include "base/utils/spelling.h"
 #include "base/utils/units.h"
 #include "completion_scripts.h"
 #include "ctl.h"
+#include "timeoption.h"
 #include "network/tls/tls.h"
 
 /* ==== the command among the words ==== */
@@ -349,23 +349,15 @@ why_no_duration(const char *text)
 	return "invalid duration";
 }
 
-static bool
-parse_since(const char *text, int64_t *ago_ns, const char **why)
+static int64_t
+time_ago_ns(const char *name, const char *text)
 {
-	uint64_t now_ms = clock_os.wall_ns(&clock_os) / NS_PER_MS;
-	char reason[INSTANT_TEXT_SIZE];
-	Instant instant;
+	int64_t since_ms = (int64_t) time_option(name, text).first_ms;
+	int64_t ago_ms = (int64_t) (clock_os.wall_ns(&clock_os) / NS_PER_MS) - since_ms;
 
-	if (duration_parse(text, ago_ns))
-		return true;
-	if (!instant_parse(text, now_ms, &instant, reason))
-	{
-		*why = ctl_printf("it %s", reason);
-		return false;
-	}
-	*why = "it is in the future";
-	*ago_ns = Max((int64_t) now_ms - (int64_t) instant.first_ms, 1) * NS_PER_MS;
-	return instant.first_ms <= now_ms;
+	if (ago_ms < 0)
+		ctl_fail(EXIT_BAD_ARGS, "--%s is in the future", name);
+	return Max(ago_ms, 1) * NS_PER_MS;
 }
 
 /* If the text is wrong, *why is the error of Go. */
@@ -390,7 +382,9 @@ assign(Flag *flag, const char *text, const char **why)
 			*why = ctl_printf("time: %s \"%s\"", why_no_duration(text), text);
 			return false;
 		case FLAG_SINCE:
-			return parse_since(text, flag->value, why);
+			if (!duration_parse(text, flag->value))
+				*(int64_t *) flag->value = time_ago_ns(flag->name, text);
+			return true;
 		case FLAG_PROGRAM:
 			break;
 	}

@@ -76,11 +76,13 @@ make_request(const char *prefix)
 	if (!option_named("--since", strlen("--since"), NULL, usage_flags)->given)
 		/* So a client that was busy last night is found without another flag. */
 		options.since = options.writers ? 24 * NS_PER_HOUR : NS_PER_HOUR;
-	if (options.since > 0)
+	if (options.since != 0)
 	{
+		/* As for history, -5m means 5m. */
+		int64_t ago_ms = llabs(options.since / NS_PER_MS);
+
 		(void) clock_gettime(CLOCK_REALTIME, &now);
-		request.since_ms = (uint64_t) Max(
-			now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS - options.since / NS_PER_MS, INT64_C(1));
+		request.since_ms = (uint64_t) Max(now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS - ago_ms, 1);
 	}
 	return request;
 }

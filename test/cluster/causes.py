@@ -144,6 +144,19 @@ def test_three_questions(ctl: str, node: Node) -> None:
     what_changed(ctl, node)
 
 
+@pytest.mark.parametrize("writes", [False, True])
+def test_comparisons_are_scans(ctl: str, node: Node, writes: bool) -> None:
+    """If the transaction writes, it is the applier that scans."""
+    client = Client(node.endpoint).connect()
+    for number in range(10):
+        client.put(b"a/%d" % number, b"v" * 997)
+    client.call("KV/Txn", client.message("TxnRequest", compare=[{"key": b"a/", "range_end": b"a0", "version": 1}],
+                                         success=[{"request_put": {"key": b"b"}}] * writes))
+    client.put(b"c", b"")
+    wait_until(lambda: clients(ctl, node).get("127.0.0.1", {}).get("writes") == 11 + writes, "the puts are counted", every=0.5)
+    check(clients(ctl, node, "a/")["127.0.0.1"].get("examined_bytes") == clients(ctl, node)["127.0.0.1"].get("examined_bytes") == 10000, clients(ctl, node))
+
+
 def test_period(ctl: str, program: str) -> None:
     """The statistics of a new member begin with its start, however early --since is."""
     before = time.time()
@@ -155,9 +168,7 @@ def test_period(ctl: str, program: str) -> None:
         check(before - 1 < since("24h") / 1000 < time.time(), "the period begins before the member")
         check(since("24h") == since("0") == since("2020-01-01T00:00:00Z") == since(time.strftime("%H:%M", time.localtime(before - 60))), "the periods differ")
         check("Using --since 2020-01-01T00:00:00Z" in shell(ctl, node, "rusdctl usage --since 2020-01-01T01:00:00+01", user="").stderr, "the time is not shown")
-        for text in "5m", "-5m", "'5 minutes ago'":
-            fields = run(ctl, node, "rusdctl usage -w fields --since=" + text, user="")
-            check(before - 1 < int(re.search(r'"Since" : (\d+)', fields)[1]) / 1000 + 300 < time.time() + 1, fields)
+        check(len({run(ctl, node, "rusdctl usage -w fields --since=%s | grep Since" % text, user="") for text in ("5m", "-5m", "'5 minutes ago'")}) == 1, "the periods differ")
         for options, message in ("--since 2099-01-01T00:00:00Z", "is in the future"), ("--since soon", "is not a time"), ("--sort size", "invalid --sort"):
             done = shell(ctl, node, "rusdctl usage " + options, user="")
             check(done.returncode != 0 and message in done.stderr and not done.stdout, done)

@@ -14,8 +14,8 @@
 #include "base/utils/units.h"
 #include "completion_scripts.h"
 #include "ctl.h"
-#include "timeoption.h"
 #include "network/tls/tls.h"
+#include "timeoption.h"
 
 /* ==== the command among the words ==== */
 

@@ -62,7 +62,8 @@ want_alarm(const Applier *applier)
 }
 
 void
-answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result, uint64_t took_ns)
+answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result, uint64_t took_ns,
+		   uint64_t examined_bytes)
 {
 	Reply reply = {.sequence = header->id.sequence,
 				   .generation = header->id.generation,
@@ -70,7 +71,8 @@ answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *resul
 				   .revision = result->revision,
 				   .value = result->value,
 				   .position = (uint32_t) applier->log_position,
-				   .apply_ns = took_ns};
+				   .apply_ns = (uint32_t) Min(took_ns, UINT32_MAX),
+				   .examined_bytes = (uint32_t) Min(examined_bytes, UINT32_MAX)};
 
 	if (!request_is_ours(applier, &header->id))
 	{

@@ -228,7 +228,7 @@ extern void version_repair(Applier *applier);
 
 /* The following functions are in answers.c. */
 extern void answer_add(Applier *applier, const EntryHeader *header, const ApplyResult *result,
-					   uint64_t took_ns);
+					   uint64_t took_ns, uint64_t examined_bytes);
 /* Sends the answers of the batch.  To be called after the batch is published. */
 extern void answers_send(Applier *applier);
 /*

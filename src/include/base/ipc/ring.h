@@ -64,7 +64,9 @@ typedef struct Reply
 	 * in raft's replies.
 	 */
 	uint32_t position;
-	uint64_t apply_ns; /* how long the applier took for the entry */
+	/* What the entry has cost the applier, for the client's statistics.  Both saturate. */
+	uint32_t apply_ns;
+	uint32_t examined_bytes;
 } Reply;
 
 StaticAssert(sizeof(Reply) == 64, "a reply fills one cache line");

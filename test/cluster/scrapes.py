@@ -15,6 +15,7 @@ import subprocess
 import pytest
 
 from certs import Authority
+from cluster import Cluster
 from node import PATIENCE, Client, Node, error_of, free_ports, wait_until
 
 pytestmark = pytest.mark.slow
@@ -44,6 +45,23 @@ def test_gzip(program, flags):
                     assert response.getheader("Content-Encoding") == ("gzip" if is_compressed else None), header
                     page = gzip.decompress(body) if is_compressed else body
                     assert is_whole(page) and (not is_compressed or len(body) < len(page) / 8)
+
+
+def test_size_after_all_kinds_of_requests(ctl, program):
+    lines = """put k v; put k v --lease 1; get k; get k --rev 999; del k; lease grant 99; lease revoke 1; lock l true; compaction 2; compaction 2; alarm list
+        user add root:r; user add root:r; user get root; user get none; user list; role add r; role get r; role list; role grant-permission r read k
+        user grant-role root r; user revoke-role root r; role revoke-permission r k; role delete r; user add u:p; user delete u; auth status
+        user grant-role root root; auth enable; --user root:wrong get k; --user root:r auth disable; defrag"""
+    with Cluster(program, 3) as cluster:
+        cluster.start()
+        cluster.all_write(b"k")
+        member = cluster.members["m0"]
+        for line in re.split("[;\n]", lines):
+            subprocess.run([ctl, "--endpoints", member.endpoint, *line.split()], capture_output=True, timeout=PATIENCE)
+        assert len(series(member, "etcd_server_request_duration_seconds_count")) >= 28
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", member.client, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/metrics", headers={"Accept-Encoding": "gzip"})
+            assert len(connection.getresponse().read()) < 25000
 
 
 def test_gzip_over_http2(program, directory):

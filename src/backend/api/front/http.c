@@ -699,9 +699,9 @@ reply_metrics(HttpPage *page, Bytes text)
 	size_t size = text.length / 4; /* the page shrinks to less than 10% */
 	uint8_t *packed = accepts_gzip(page->http) ? arena_alloc(&page->call->arena, size) : NULL;
 
-	size = packed == NULL
-			   ? 0
-			   : gzip_deflate(text.data, text.length, packed, size, page->call->rpc->budget);
+	size = packed == NULL ? 0
+						  : gzip_deflate(text.data, text.length, GZIP_SMALL, packed, size,
+										 page->call->rpc->budget);
 	if (size == 0)
 		reply_with(page, 200, METRICS_TYPE, text);
 	else

@@ -85,7 +85,8 @@ gzip_inflate(Bytes compressed, uint32_t max, MemoryBudget *budget, Buffer *data,
 }
 
 size_t
-gzip_deflate(const uint8_t *data, size_t length, uint8_t *buffer, size_t max, MemoryBudget *budget)
+gzip_deflate(const uint8_t *data, size_t length, int level, uint8_t *buffer, size_t max,
+			 MemoryBudget *budget)
 {
 	z_stream zlib = {.next_in = (Bytef *) (uintptr_t) data,
 					 .avail_in = (uInt) length,
@@ -95,7 +96,7 @@ gzip_deflate(const uint8_t *data, size_t length, uint8_t *buffer, size_t max, Me
 
 	if (!budget->take(budget, DEFLATE_MEMORY))
 		return 0;
-	if (deflateInit2(&zlib, Z_BEST_SPEED, Z_DEFLATED, DEFLATE_WINDOW_BITS + GZIP_WRAPPER,
+	if (deflateInit2(&zlib, level, Z_DEFLATED, DEFLATE_WINDOW_BITS + GZIP_WRAPPER,
 					 DEFLATE_LEVEL_OF_MEMORY, Z_DEFAULT_STRATEGY) == Z_OK)
 	{
 		result = deflate(&zlib, Z_FINISH);

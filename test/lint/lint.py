@@ -47,8 +47,8 @@ def test_headers(run_tap, flags):
     run_tap("test/lint/headers", flags, "gcc", CLANG)
 
 
-def test_circles(run_tap, flags, build):
-    run_tap("test/lint/circles", flags, os.path.basename(build).split("-")[0])
+def test_circles(run_tap, flags):
+    run_tap("test/lint/circles", flags, "gcc")
 
 
 @pytest.mark.parametrize("part", range(TIDY_PARTS))

@@ -52,7 +52,7 @@ def gets(args: argparse.Namespace, server: Node) -> Iterator[Action]:
 def health_checks(args: argparse.Namespace, server: Node) -> Iterator[Action]:
     kind, options = (http.client.HTTPSConnection, {"context": server.tls.context()}) if server.tls else (http.client.HTTPConnection, {})
     if server.tls:
-        options["context"].set_ecdh_curve("prime256v1")     # the system's default may be far slower (see wire.c); Python 3.11 cannot name X25519
+        options["context"].set_ecdh_curve("prime256v1")     # the system's default may be far slower (see wire.c)
 
     def run(count: int) -> None:
         for source in itertools.islice(SOURCES, count):

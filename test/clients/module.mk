@@ -10,9 +10,9 @@ $(CLIENTS)/survive: $(wildcard test/clients/go/*)
 	@mkdir -p $(@D)
 	cd test/clients/go && $(GO) build -mod=readonly -o $(abspath $@) .
 
-$(CLIENTS)/etcd: test/clients/go/go.mod
+$(CLIENTS)/etcd: test/clients/oldetcd/go.mod
 	@mkdir -p $(@D)
-	cd test/clients/go && $(GO) build -mod=readonly -o $(abspath $@)utl go.etcd.io/etcd/etcdutl/v3 && \
+	cd $(<D) && $(GO) build -mod=readonly -o $(abspath $@)utl go.etcd.io/etcd/etcdutl/v3 && \
 		$(GO) build -mod=readonly -o $(abspath $@) go.etcd.io/etcd/server/v3
 
 $(CLIENTS)/npm/survive.js: $(wildcard test/clients/npm/*)
@@ -20,10 +20,9 @@ $(CLIENTS)/npm/survive.js: $(wildcard test/clients/npm/*)
 	cp $^ $(@D) && cd $(@D) && $(NPM) ci --ignore-scripts --no-audit --no-fund --loglevel=error
 	@touch $@
 
-# By Debian's Python, as the tests.
 PATRONI := $(if $(wildcard /usr/lib/postgresql/*/bin/initdb),$(CLIENTS)/patroni/bin/patroni)
-$(CLIENTS)/patroni/bin/patroni: test/clients/patroni.txt
-	/usr/bin/python3 -m venv --clear $(CLIENTS)/patroni
+$(CLIENTS)/patroni/bin/patroni: test/clients/patroni.txt .python-version
+	$(VENV_PYTHON) -m venv --clear $(CLIENTS)/patroni
 	$(CLIENTS)/patroni/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from certs import RSA, Authority, openssl
-from node import PATIENCE, Node, Tls, check
+from node import PATIENCE, Node, Tls, check, missing
 
 pytestmark = pytest.mark.smoke
 
@@ -116,11 +116,10 @@ def test_invalid_setting(program: str, ca: Authority, setting: str, named: str) 
 def test_post_quantum(program: str, ca: Authority) -> None:
     if version_of("OpenSSL: ", program, "--version") < (3, 5):
         pytest.skip("needs OpenSSL 3.5")
-    if shutil.which("go") is None or version_of("go", "go", "version") < (1, 25):
-        pytest.skip("needs Go 1.25")
+    go = shutil.which("go") or missing("go")
     for mode in MODES:
         with serve(program, ca, mode, {}) as node:
-            group = subprocess.check_output(["go", "run", Path(__file__).with_name("tls_group.go"), node.endpoint], text=True,
+            group = subprocess.check_output([go, "run", Path(__file__).with_name("tls_group.go"), node.endpoint], text=True,
                                             env=dict(os.environ, SSL_CERT_FILE=ca.cert, CGO_ENABLED="0"))
             check(group == "X25519MLKEM768\n", "%s: Go negotiates %s" % (mode, group))
 

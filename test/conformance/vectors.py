@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Replay recorded conversations with an etcd v3 server, and say where the answers differ.
 
-Needs Debian's python3-grpcio and python3-protobuf. README.md beside this file describes the format. The output is TAP.
+Needs grpcio and protobuf. README.md beside this file describes the format. The output is TAP.
 
     vectors.py replay --server 'rusd --data-dir {data} ...' [-j N] [-k WORD] FILE.json | FILE.list ...
     vectors.py record --server 'etcd ...' --out DIR FILE.json ...

@@ -151,7 +151,7 @@ select_implementation(void)
 
 #include <sys/auxv.h>
 
-/* In assembly, because clang 14 declares the intrinsics only if the whole file may use them. */
+/* In assembly, so that no other code is compiled for this optional extension. */
 static uint32_t
 crc32c_armv8(uint32_t before, const void *data, size_t length)
 {

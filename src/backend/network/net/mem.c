@@ -29,11 +29,8 @@
 #define STREAM_RESERVE_UNPOOLED (16 * 1024)
 #define FETCHED_AHEAD (4 * CACHE_LINE)
 #define CLASS_LARGE MEM_CLASSES
-#ifndef __has_feature /* only clang has it */
-#define __has_feature(x) 0
-#endif
 /* The address sanitizer must see each block by itself, so there are no slabs for it. */
-#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
+#ifdef __SANITIZE_ADDRESS__
 #define POOLED 0
 #else
 #define POOLED 1

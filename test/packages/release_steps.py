@@ -54,6 +54,10 @@ def test_obstacles(directory):
     check("aarch64" in printed and "aarch64" not in attempt("1.0.0", "amd64"), "one architecture needs only its own compiler")
     printed = attempt("1.0.0+rebuild01", "x86")
     check("REBUILD must be" in printed and "x86 is not an architecture" in printed, printed)
+    for cpu, program in (("x86_64", "true"), ("aarch64", "false")):
+        (programs / (cpu + "-linux-gnu-gcc")).symlink_to(shutil.which(program))
+    printed = attempt()
+    check("aarch64-linux-gnu-gcc cannot compile C23" in printed and "x86_64" not in printed, printed)
 
 
 def test_new_libraries_need_new_version(monkeypatch, tmp_path):

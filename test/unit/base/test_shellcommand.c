@@ -70,7 +70,7 @@ paste(bool is_for_log, bool has_json_escapes)
 	assert_int_equal(fflush(script), 0);
 	(void) snprintf(line, sizeof(line), "%s /dev/fd/%d", shell != NULL ? shell : "sh",
 					fileno(script));
-	printed = popen(line, "r"); /* NOLINT(cert-env33-c): the shell is under test */
+	printed = popen(line, "r"); /* NOLINT(cert-env33-c,bugprone-command-processor): under test */
 	assert_non_null(printed);
 	length = fread(output, 1, sizeof(output), printed);
 	assert_int_equal(pclose(printed), 0);

@@ -600,7 +600,7 @@ extern void print_events(Mvccpb__Event *const *events, size_t count);
 /* Returns "PUT" or "DELETE". */
 extern const char *event_name(const Mvccpb__Event *event);
 
-/* ==== kv.c ==== */
+/* ==== words.c ==== */
 
 typedef struct List
 {
@@ -615,6 +615,10 @@ extern void append(List *list, void *item);
  * A NULL ends the list, but is not counted.  Do not call this between ctl_mark() and ctl_release().
  */
 extern bool split_words(const char *line, List *words);
+/* Returns an argument, or a word of split_words(), with the NUL bytes that it may have in it. */
+extern ProtobufCBinaryData word_bytes(const char *word);
+
+/* ==== kv.c ==== */
 
 /*
  * Returns the end of the range of all keys that begin with `key`.  Returns "\0" if the range has no

@@ -39,6 +39,7 @@ RUSDCTL_OBJS += src/bin/rusdctl/heldoutput.o
 RUSDCTL_OBJS += src/bin/rusdctl/history/history.o
 RUSDCTL_OBJS += src/bin/rusdctl/rusdctl.o
 RUSDCTL_OBJS += src/bin/rusdctl/output.o
+RUSDCTL_OBJS += src/bin/rusdctl/words.o
 RUSDCTL_OBJS += src/bin/rusdctl/kv.o
 RUSDCTL_OBJS += src/bin/rusdctl/lease.o
 RUSDCTL_OBJS += src/bin/rusdctl/maintenance.o

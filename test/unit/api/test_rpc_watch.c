@@ -33,7 +33,7 @@ typedef struct Known
 } Known;
 
 static Client *
-open_stream(Bytes hasleader)
+request_stream(Bytes hasleader)
 {
 	Client *client = calloc(1, sizeof(*client));
 
@@ -44,6 +44,14 @@ open_stream(Bytes hasleader)
 	client->call.hasleader = hasleader;
 	arena_init(&client->call.arena, &budget.budget);
 	tell_call(NET_CALL, &client->call);
+	return client;
+}
+
+static Client *
+open_stream(Bytes hasleader)
+{
+	Client *client = request_stream(hasleader);
+
 	assert_true(client->answered && client->asked);
 	return client;
 }
@@ -1209,15 +1217,20 @@ test_stream_begins_during_an_election(void **state)
 		control.leader_id = 0;
 		control.is_electing = true;
 		set_control();
-		client = open_stream(bytes_of("true"));
+		client = request_stream(bytes_of("true"));
 		later(rpc->election_ns / 2);
-		assert_null(take(client, &status));
-		assert_int_equal(status, RUSD_AGAIN);
+		assert_false(client->answered);
 		control.leader_id = winner;
 		set_control();
 		later(rpc->election_ns / 2);
+		if (winner == 0)
+		{
+			expect_failure(client, RUSD_NO_LEADER);
+			continue;
+		}
+		assert_true(client->answered && client->asked);
 		assert_null(take(client, &status));
-		assert_int_equal(status, winner != 0 ? RUSD_AGAIN : RUSD_NO_LEADER);
+		assert_int_equal(status, RUSD_AGAIN);
 		call_end(client);
 	}
 }

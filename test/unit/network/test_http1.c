@@ -15,6 +15,7 @@
 static NetSession *session;
 static uint64_t now_ns;
 static size_t memory_used;
+static bool has_only_reserve;
 static NetHttp *last;
 static unsigned dispatched;
 static unsigned closed;
@@ -28,7 +29,8 @@ static size_t output_length;
 static bool
 take(MemoryBudget *budget, size_t bytes)
 {
-	(void) budget;
+	if (has_only_reserve && budget->reserve != NULL)
+		return false;
 	memory_used += bytes;
 	return true;
 }
@@ -41,7 +43,8 @@ give(MemoryBudget *budget, size_t bytes)
 	memory_used -= bytes;
 }
 
-static MemoryBudget budget = {.take = take, .give = give};
+static MemoryBudget reserve = {.take = take, .give = give};
+static MemoryBudget budget = {.take = take, .give = give, .reserve = &reserve};
 
 static void
 reply(NetHttp *http, const char *text)
@@ -99,7 +102,7 @@ set_up(void **state)
 	(void) state;
 	now_ns = SECOND;
 	dispatched = closed = 0;
-	answer_later = upgrades = false;
+	answer_later = upgrades = has_only_reserve = false;
 	messages = 0;
 	output_length = 0;
 	seen[0] = '\0';
@@ -833,6 +836,47 @@ broken_source_ends_the_connection(void **state)
 	assert_true(net_session_is_done(session));
 }
 
+/* [net-11] */
+static void
+source_that_fails_at_once_gets_a_status(void **state)
+{
+	static const char *const texts[] = {NULL};
+	Pieces pieces = pieces_of(texts, RUSD_SNAPSHOT_ENDED);
+
+	(void) state;
+	answer_later = true;
+	(void) say("POST /1 HTTP/1.1\r\nHost: a\r\n\r\n");
+	net_http_reply_pieces(last, 200, "", &pieces.source);
+	collect(65536);
+	assert_int_equal(count_text("HTTP/1.1 500 "), 1);
+	assert_int_equal(pieces.closed, 1);
+	assert_true(net_session_is_done(session));
+}
+
+/* [net-11] */
+static void
+lack_of_memory_leaves_no_request_unanswered(void **state)
+{
+	static char large[100001];
+
+	(void) state;
+	answer_later = true;
+	(void) say("POST /1 HTTP/1.1\r\nHost: a\r\n\r\n");
+	has_only_reserve = true;
+	reply(last, "applied");
+	collect(65536);
+	assert_string_equal(body_of_output(), "applied");
+
+	has_only_reserve = false;
+	(void) say("POST /2 HTTP/1.1\r\nHost: a\r\n\r\n");
+	has_only_reserve = true;
+	memset(large, 'l', sizeof(large) - 1);
+	reply(last, large);
+	collect(65536);
+	assert_int_equal(count_text("HTTP/1.1 500 "), 1);
+	assert_true(net_session_is_done(session));
+}
+
 static void
 head_of_pieces_has_no_body(void **state)
 {
@@ -925,6 +969,8 @@ main(void)
 		TEST(large_pieces_go_as_there_is_room),
 		TEST(old_clients_get_no_chunks),
 		TEST(broken_source_ends_the_connection),
+		TEST(source_that_fails_at_once_gets_a_status),
+		TEST(lack_of_memory_leaves_no_request_unanswered),
 		TEST(head_of_pieces_has_no_body),
 		TEST(client_takes_its_request_back),
 	};

@@ -122,7 +122,7 @@ submit(NetStream *stream, int status, const char *lines, char *length, bool has_
 
 	if (copy == NULL)
 	{
-		stream_reset(stream, NGHTTP2_ENHANCE_YOUR_CALM);
+		stream_reset(stream, NGHTTP2_INTERNAL_ERROR); /* [net-11] */
 		return;
 	}
 	memcpy(copy, lines, lines_length + 1);
@@ -159,7 +159,7 @@ h2_http_reply(NetHttp *http, int status, const char *lines, Bytes body)
 	stream->answered = true;
 	if (copy == NULL)
 	{
-		stream_reset(stream, NGHTTP2_ENHANCE_YOUR_CALM);
+		stream_reset(stream, NGHTTP2_INTERNAL_ERROR); /* [net-11] */
 		return;
 	}
 	if (body.length > 0)

@@ -97,6 +97,8 @@ websocket_give_pong(Http1 *http1)
 #define LAST_CHUNK "0\r\n\r\n"
 /* A piece of the body is begun or continued only if the buffer has room for this many bytes. */
 #define PIECE_ROOM_MIN 64
+/* A head and a short body may use the reserve [net-11]. */
+#define RESERVED_OUT_MAX 4096
 
 /*
  * Returns the reason phrase of a status code.  The list has all status codes that this server uses.
@@ -139,15 +141,25 @@ reason_phrase(int status)
 bool
 http1_add_out(Http1 *http1, const void *data, size_t length)
 {
-	return buffer_add(&http1->out, http1->session->budget, data, length, SIZE_MAX);
+	MemoryBudget *budget = http1->session->budget;
+
+	return buffer_add(&http1->out, budget, data, length, SIZE_MAX) ||
+		   (budget->reserve != NULL && http1->out.used + length <= RESERVED_OUT_MAX &&
+			buffer_add(&http1->out, budget->reserve, data, length, RESERVED_OUT_MAX));
 }
 
-/* Drops the unsent output and closes the connection, because there is no memory for the answer. */
+/* [net-11] Replaces a response that has not begun by an error, and closes the connection. */
 static void
 http1_answer_give_up(Http1 *http1)
 {
+	static const char failure[] =
+		"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+
+	http1_end_pieces(http1);
 	http1->out.used = http1->out_sent;
 	http1->stop = true;
+	if (!http1->websocket.on)
+		(void) http1_add_out(http1, failure, sizeof(failure) - 1);
 }
 
 static bool
@@ -284,10 +296,7 @@ make_head(Http1 *http1)
 	http1->keep_alive = http1->keep_alive && http1->chunked && !http1->session->draining;
 	if (!add_head(http1, request->status, http1->chunked ? "Transfer-Encoding: chunked\r\n" : "",
 				  request->headers))
-	{
-		http1_end_pieces(http1);
 		http1_answer_give_up(http1);
-	}
 	else if (has_no_body(http1, request->status))
 	{
 		http1_end_pieces(http1);
@@ -416,7 +425,7 @@ wait_for_head(Http1 *http1)
 	}
 	if (status != RUSD_OK && status != RUSD_END)
 	{
-		(void) break_off(http1);
+		http1_answer_give_up(http1);
 		return;
 	}
 	http1->in_piece = status == RUSD_OK;

@@ -62,9 +62,10 @@ typedef struct Worker
 	uint32_t json;
 	uint32_t cancels;
 	uint32_t pauses;
-	uint64_t pause_ns; /* at most */
-	uint32_t pace;     /* turns between reads of 1 KiB; 0: it reads all at once */
-	uint32_t rest;     /* turns between calls, at most */
+	uint32_t long_lookups; /* inside a stream, of the same keys */
+	uint64_t pause_ns;     /* at most */
+	uint32_t pace;         /* turns between reads of 1 KiB; 0: it reads all at once */
+	uint32_t rest;         /* turns between calls, at most */
 
 	WireCall *call;
 	WireCall *inner;
@@ -102,6 +103,7 @@ typedef struct Plan
 {
 	uint64_t memory;
 	Idle idle;
+	bool is_crowded; /* it has as many idle streams as are documented */
 	uint64_t tick_ns;
 	uint64_t load_ns;
 	uint64_t rate; /* bytes per turn */
@@ -295,7 +297,9 @@ begin_pause(Worker *worker)
 		return;
 	}
 	worker->pause_at = worker->call->received + draw(40 * KIB, 160 * KIB);
-	worker->inner = call_with(KIND_RANGE, draw_op(OP_RANGE, TINY, 4));
+	worker->inner =
+		call_with(KIND_RANGE, happens(worker->long_lookups) ? worker->call->ops[0]
+															: draw_op(OP_RANGE, TINY, 4));
 	client_open(worker->inner, wire_call_encode(worker->inner));
 }
 
@@ -535,7 +539,8 @@ draw_tight_memory(uint32_t chance, uint64_t most_ns)
 static void
 draw_idle(void)
 {
-	uint64_t per_mib = ONE_OF(0, 0, 0, 0, 50, 70, 110, IDLE_STREAMS_PER_MIB);
+	uint64_t per_mib = plan.is_crowded ? IDLE_STREAMS_PER_MIB
+									   : ONE_OF(0, 0, 0, 0, 50, 70, 110, IDLE_STREAMS_PER_MIB);
 
 	plan.idle.clients = (uint32_t) ONE_OF(0, 0, 64, 1000, 1000);
 	if (plan.tight.chance > 0)
@@ -569,10 +574,10 @@ plan_full_link(void)
 	plan.memory = 16 * MIB;
 	plan.rate = ONE_OF(16 * KIB, 48 * KIB);
 	plan.stream_window = 65535;
-	add_workers(ONE_OF(40, 300, 300), 0, (Worker){.role = GETS, .region = SHORT});
+	add_workers(ONE_OF(40, 300, 700), 0, (Worker){.role = GETS, .region = SHORT});
 	add_workers(ONE_OF(0, 1, 4), 9, (Worker){.role = GETS, .region = MEDIUM});
 	add_workers(ONE_OF(0, 0, 2), 9, (Worker){.role = LISTS, .region = LARGE, .rest = 100});
-	add_workers(ONE_OF(0, 2), 9, (Worker){.role = WRITES, .region = MEDIUM, .rest = 20});
+	add_workers(ONE_OF(1, 2), 9, (Worker){.role = WRITES, .region = MEDIUM, .rest = 20});
 }
 
 /* Each list takes seconds on this link, and the other calls a few turns. */
@@ -597,6 +602,7 @@ plan_bursts(void)
 	plan.rate = ONE_OF(64 * KIB, MIB);
 	plan.stream_window = 65535;
 	plan.commit_turns = 4;
+	plan.is_crowded = happens(400);
 	if (happens(700))
 		add_workers(ONE_OF(500, 2000), 0, (Worker){.role = PUTS, .region = TINY});
 	else
@@ -624,7 +630,9 @@ plan_nested_calls(void)
 	plan.rate = ONE_OF(64 * KIB, MIB);
 	if (happens(300))
 		draw_tight_memory(1000, 20 * SECOND);
-	add_workers(ONE_OF(12, 24, 48), 0, (Worker){.role = WALKS, .region = LARGE});
+	plan.is_crowded = happens(500);
+	add_workers(ONE_OF(12, 24, 48), 0,
+				(Worker){.role = WALKS, .region = LARGE, .long_lookups = 300});
 }
 
 /* A put in every turn gives each response a root of its own. */

@@ -29,6 +29,7 @@
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/sizing.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
@@ -611,6 +612,7 @@ read_member(const MemberJob *job, char *message, size_t message_size)
 	if (status != RUSD_OK)
 		return status;
 	shm->fs = my_fs;
+	memory_limit_lend(shm);
 	spill_begin((Bytes){0});
 	/* Without a temporary file, the changes since the last checkpoint must fit into memory. */
 	(void) spill_frames(shm, scratch_directory());

@@ -18,6 +18,7 @@
 #include "base/port/scratch.h"
 #include "base/utils/log.h"
 #include "base/utils/progress.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/rlimits.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
@@ -162,6 +163,7 @@ restore_begin_memory(Restore *restore, Shm **shm)
 	}
 	restore->shm = *shm;
 	slot_occupy(*shm, PROC_APPLIER);
+	memory_limit_lend(*shm);
 	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && may_be_large)
 		log_warn("could not map a temporary file: all data must fit into memory",
 				 LOG_TEXT("path", plan->scratch), LOG_ERRNO(errno));

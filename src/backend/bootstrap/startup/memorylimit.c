@@ -50,6 +50,8 @@
 #define SMALL_BUFFERS (32 * 1024 * 1024 / SHM_FRAME_BYTES)
 #define LOAN_DIVISOR 2
 #define LENDABLE_DIVISOR 4
+/* Of all memory, for a process that has no clients. */
+#define LENDABLE_ALONE_DIVISOR 8
 /* A full or hung disk must not lock clients out, so they wait at most this long for a loan. */
 #define LOAN_WAIT_NS UINT64_C(10000000000)
 
@@ -78,6 +80,12 @@ static uint64_t
 unused_frames(const Shm *shm)
 {
 	return sizing_unused_frames(&shm->layout, atomic_load(&shm->requests->slots_live));
+}
+
+void
+memory_limit_lend(Shm *shm)
+{
+	atomic_store(&shm->requests->lendable_bytes, sizing_memory() / LENDABLE_ALONE_DIVISOR);
 }
 
 /* ---- checkpointer ---- */

@@ -28,6 +28,7 @@
 #include "bootstrap/startup/archivehelper.h"
 #include "bootstrap/startup/auto.h"
 #include "bootstrap/startup/discovery.h"
+#include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/remote.h"
 #include "bootstrap/startup/startup.h"
 #include "bootstrap/startup/waiting.h"
@@ -408,6 +409,7 @@ check_data(Shm *shm, char *message, size_t message_size)
 	uint64_t other = 0;
 	Status status;
 
+	memory_limit_lend(shm);
 	confine(CONFINE_STARTUP);
 	tell_asking(shm, 1);
 	status = compare_at_start(shm, my_fs, &other);

@@ -11,6 +11,8 @@
 
 /* For the checkpointer, before each step.  Rereads the limit if that is due. */
 extern void memory_limit_follow(Shm *shm);
+/* Lets snapshots and hashes sort in memory where no checkpointer runs: at startup and in tools. */
+extern void memory_limit_lend(Shm *shm);
 
 /* ---- for the postmaster ---- */
 

@@ -799,6 +799,18 @@ measure_others(Export *export)
 	return RUSD_OK;
 }
 
+static void
+show_progress(const Export *export)
+{
+	const HistorySize *scanned = history_scan_progress(export->history);
+	BackendArea *area = export->snapshot->access->area;
+
+	if (scanned != NULL)
+		work_show(area, WORK_EXPORT_SCAN, scanned->records, scanned->records_expected);
+	else if (export->pulled > 0)
+		work_show(area, WORK_EXPORT, export->pulled, bolt_writer_length(export->writer));
+}
+
 Status
 export_measure(Export *export, uint64_t *length)
 {
@@ -810,8 +822,7 @@ export_measure(Export *export, uint64_t *length)
 		tree_scan_begin(access, false);
 		status = export->bucket == SCHEMA_KEY ? measure_keys(export) : measure_others(export);
 		tree_scan_end(access);
-		work_show(access->area, WORK_EXPORT_SCAN, export->history_size.records,
-				  export->history_size.records_expected);
+		show_progress(export);
 		return status == RUSD_OK ? RUSD_AGAIN : status;
 	}
 	begin_bucket(export, 0);
@@ -832,7 +843,7 @@ export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got)
 	status = bolt_writer_pull(export->writer, buffer, max, got);
 	tree_scan_end(access);
 	export->pulled += *got;
-	work_show(access->area, WORK_EXPORT, export->pulled, bolt_writer_length(export->writer));
+	show_progress(export);
 	return status;
 }
 

@@ -32,6 +32,8 @@ extern void history_close(HistoryReader *reader);
  * are measured.  Visits them in storage order, and notes where they are.
  */
 extern Status history_measure(HistoryReader *reader, uint32_t records, HistorySize *size);
+/* Returns NULL unless the reader is scanning, which history_next() repeats if memory is short. */
+extern const HistorySize *history_scan_progress(const HistoryReader *reader);
 
 typedef struct HistoryRecord
 {

@@ -344,6 +344,8 @@ extern bool node_stop_is_wanted(void);
  * slot becomes free when raft and applier have let go of it.
  */
 extern void node_free_slot(uint32_t slot);
+/* Only if the layout has one. */
+extern uint32_t node_archiver_slot(void);
 extern void node_free_dead_slots(void);
 
 /* ---- membersfile.c: both functions do nothing without --members-file ---- */

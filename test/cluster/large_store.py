@@ -1,4 +1,4 @@
-"""Snapshots, hashes and the first compaction of a store that exceeds its member's memory.
+"""Snapshots, hashes and the first compaction, mostly of a store that exceeds its member's memory.
 
 The tests count bytes, and never seconds.  The last release defines the right results.
 
@@ -10,13 +10,16 @@ import contextlib
 import hashlib
 import json
 import os
+import pathlib
 import random
+import resource
 import subprocess
 from typing import Any, Iterator
 
 import pytest
 
 from bitrot import data_file, overwrite
+from cluster import Cluster
 from content import told
 from group import Group, Grouped
 from node import Client, Node, check, noise, wait_until
@@ -30,21 +33,25 @@ FLAGS = ["--scrub-interval=0"]
 PAGE, BUCKET_HEAD = 4096, 16
 
 
-def fill(client: Client) -> None:
+def fill(client: Client, keys: int = KEYS) -> None:
     """Revisions follow another order than keys.  Values are inline, compressed, or in overflow pages."""
     chooser = random.Random(1)
+    lease = client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=86400)).ID
 
     def put(number: int) -> dict[str, Any]:
         value = b"<%d>" % number + chooser.choice([noise(1900, number), noise(9000, number), noise(300, number) * 20, noise(4200, number)])
-        return {"request_put": {"key": b"key/%05d" % number, "value": value}}
+        return {"request_put": {"key": b"key/%05d" % number, "value": value, "lease": lease * (number % 7 == 0)}}
 
     def write(numbers: list[int]) -> None:
         for first in range(0, len(numbers), BATCH):
             client.call("KV/Txn", client.message("TxnRequest", success=[put(number) for number in numbers[first:first + BATCH]]))
 
-    write(chooser.sample(range(KEYS), KEYS))
+    for number in range(3):
+        client.put(b"key/large", noise(700000, number) + bytes(300000))
+        client.put(b"key/long" + noise(5000, number % 2), noise(100, number))
+    write(chooser.sample(range(keys), keys))
     client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"key/01", range_end=b"key/03"))
-    write(chooser.sample(range(KEYS), KEYS // 10))
+    write(chooser.sample(range(keys), keys // 10))
     client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"key/050", range_end=b"key/051"))
 
 
@@ -61,11 +68,15 @@ def node(program: str) -> Iterator[Node]:
             yield node
 
 
-def restart(node: Node, program: str, memory: int) -> contextlib.closing[Client]:
+def stop_and_limit(node: Node, memory: int) -> None:
     node.stop()
     with open(data_file(node), "rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     node.group.limit(memory)
+
+
+def restart(node: Node, program: str, memory: int) -> contextlib.closing[Client]:
+    stop_and_limit(node, memory)
     node.program = program
     node.start()
     return contextlib.closing(Client(node.endpoint))
@@ -79,7 +90,7 @@ def bytes_read(node: Node) -> int:
     return total
 
 
-def snapshot_versions(client: Client) -> tuple[int, bytes]:
+def snapshot_versions(client: Client, least: int = 1000) -> tuple[int, bytes]:
     """Returns the file's length, and a digest of its leaves with versions.  Others differ after each start."""
     data = memoryview(b"".join(message.blob for message in client.stream("Maintenance/Snapshot", client.message("SnapshotRequest"))))
     digest, at, leaves = hashlib.sha256(), 0, 0
@@ -89,7 +100,7 @@ def snapshot_versions(client: Client) -> tuple[int, bytes]:
             digest.update(data[at + BUCKET_HEAD:end])
             leaves += 1
         at = end
-    check(leaves > 1000, "only %d leaves have keys" % leaves)
+    check(leaves > least, "only %d leaves have keys" % leaves)
     return len(data), digest.digest()
 
 
@@ -139,3 +150,66 @@ def test_jobs(node: Node, program: str, ctl: str) -> None:
             snapshot_versions(client)
         assert error.value.code() in (client.grpc.StatusCode.DATA_LOSS, client.grpc.StatusCode.INTERNAL)
         wait_until(lambda: node.logged("a page of the data file is corrupt"), "the pager reports the page")
+
+
+def test_small_store(program: str, ctl: str, tmp_path: pathlib.Path) -> None:
+    """Both releases give the same file and hashes, and so does a cluster that is restored from that file."""
+    with Node(released(LAST), FLAGS + ["--level-delay=24h"]) as node:
+        with contextlib.closing(Client(node.endpoint)) as client:
+            fill(client, 5200)
+            revision = client.hash().hash_revision
+        for compacted in 0, revision - 6:
+            if compacted:
+                node.start()
+                with contextlib.closing(Client(node.endpoint)) as client:
+                    client.call("KV/Compact", client.message("CompactionRequest", revision=compacted, physical=True))
+            found = []
+            for node.program in program, released(LAST):
+                node.stop()
+                node.start()
+                with contextlib.closing(Client(node.endpoint)) as client:
+                    found.append((hashes(client), snapshot_versions(client, 100)))
+            assert found[0] == found[1]
+            node.stop()
+            files = [tmp_path / "old", tmp_path / "new"]
+            for tool, file in zip((released(LAST, "rusdctl"), ctl), files, strict=True):
+                told(tool, "snapshot", "save", "--data-dir", node.data, str(file))
+            check(files[0].read_bytes() == files[1].read_bytes(), "the snapshots differ")
+
+    with Cluster(program, 2) as cluster:
+        for member in cluster.members.values():
+            flags = dict(zip(member.argv()[1::2], member.argv()[2::2], strict=False))
+            told(ctl, "snapshot", "restore", str(files[1]), "--bump-revision=0",
+                 *("%s=%s" % (name, flags[name]) for name in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
+        cluster.start()
+        assert cluster.hashes_agree() == (found[0][0][0], revision)
+
+
+@pytest.mark.long
+def test_sorting_without_a_checkpointer(program: str, ctl: str) -> None:
+    """The tools and InitialCorruptCheck also sort more versions at once than their own 4 MiB hold."""
+    keys, memory = 600000, 128 << 20
+    with Cluster(program, 2, flags=FLAGS) as cluster, Group("large-store") as group:
+        if group.path is None:
+            pytest.skip("no cgroup can be created here")
+        cluster.start()
+        node = cluster.members["m0"]
+        with contextlib.closing(Client(node.endpoint)) as client:
+            for first in range(0, keys, BATCH):
+                puts = [{"request_put": {"key": b"key/%d" % n, "value": noise(400, n)}} for n in range(first, first + BATCH)]
+                revision = client.call("KV/Txn", client.message("TxnRequest", success=puts)).header.revision
+            client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
+            client.put(b"last", b"")
+            size = client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
+        node.group, argv = group, node.argv()
+        for command, limit in (["hashkv", node.data], 1.5), (["snapshot", "save", "--data-dir", node.data, "--stdout"], 2.5):
+            stop_and_limit(node, memory)
+            before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock
+            subprocess.run([*group.wrapper(), ctl, *command], stdout=subprocess.DEVNULL, check=True)
+            read = (resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock - before) * 512
+            check(size / 2 < read < limit * size, "%s read %d of %d bytes" % (command[0], read, size))
+        node.argv = lambda: [*group.wrapper(), *argv, "--feature-gates=InitialCorruptCheck=true"]
+        with restart(node, program, memory):
+            assert node.logged("initial corruption checking passed")
+            check(size / 2 < bytes_read(node) < 1.5 * size, "the start read %d of %d bytes" % (bytes_read(node), size))
+        node.stop()

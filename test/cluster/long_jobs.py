@@ -9,7 +9,9 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shutil
 import signal
+import socket
 import subprocess
 from typing import Iterator
 
@@ -18,13 +20,14 @@ import pytest
 from cluster import Cluster
 from disk_full import loop_mounted
 from group import Group
-from node import Client, Node, change_members, check, noise, wait_until
+from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, noise, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.plain]
 
 VALUE = 60000
-# Longer than a transfer's timeout (6 s), the server's request limit (7 s) and rusdctl's timeout (5 s).
-READ_SECONDS = 9
+# To read the store once.  The first exceeds a transfer's timeout (6 s), the server's request limit (7 s) and rusdctl's timeout (5 s).
+# The second also exceeds rusdctl's keepalive (16 s), and the grace for a peer that waits for its disk (60 s).
+READ_SECONDS = [9, pytest.param(80, marks=pytest.mark.long)]
 FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--wal-keep-size=0",
          "--checkpoint-interval=1s", "--scrub-interval=0"]
 
@@ -32,7 +35,7 @@ FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size
 class SlowStore:
     """Fills a node's store, and restarts the node with an empty OS page cache and a slow disk."""
 
-    def __init__(self, node: Node, volume: str, group: Group, size: int) -> None:
+    def __init__(self, node: Node, volume: str, group: Group, size: int, seconds: int) -> None:
         device = os.stat(volume).st_dev
         self.node, self.group, self.statistics = node, group, "/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))
         node.data = os.path.join(volume, "data")
@@ -52,7 +55,7 @@ class SlowStore:
         node.start()
         self.base = 0
         self.base = self.bytes_read()
-        group.limit_read_rate(volume, size // READ_SECONDS)
+        group.limit_read_rate(volume, size // seconds)
 
     def bytes_read(self) -> int:
         with open(self.statistics) as file:
@@ -67,19 +70,20 @@ class SlowStore:
 
 
 @contextlib.contextmanager
-def slow_store(node: Node, size: int, memory: int | None = None) -> Iterator[SlowStore]:
+def slow_store(node: Node, size: int, seconds: int, memory: int | None = None) -> Iterator[SlowStore]:
     with loop_mounted("ext4", 512) as volume, Group("long-jobs") as group:
         if group.path is None:
             pytest.skip("no cgroup can be created here")
         if memory is not None:
             group.limit(memory)
         try:
-            yield SlowStore(node, volume, group, size)
+            yield SlowStore(node, volume, group, size, seconds)
         finally:
             node.stop(signal.SIGKILL)
 
 
-def test_transfer(program: str, ctl: str) -> None:
+@pytest.mark.parametrize("seconds", READ_SECONDS)
+def test_transfer(program: str, ctl: str, seconds: int) -> None:
     """The store exceeds the sender's memory.  The first receiver dies."""
     def activity(node: Node) -> str:
         return subprocess.run([ctl, "--endpoints", node.endpoint, "activity"], capture_output=True, text=True).stdout
@@ -88,7 +92,7 @@ def test_transfer(program: str, ctl: str) -> None:
         old, new = cluster.members.values()
         old.everybody = {old.name: old.routed}
         new.flags.append("--initial-cluster-state=existing")
-        with slow_store(old, 76 << 20, 80 << 20) as store, contextlib.closing(Client(old.endpoint)) as client:
+        with slow_store(old, 76 << 20, seconds, 80 << 20) as store, contextlib.closing(Client(old.endpoint)) as client:
             change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % new.routed], isLearner=True))
             new.launch()
             wait_until(lambda: re.search(r"state sent \(member \w+\) .* [1-9]\d*%", activity(old)), "the sender shows its progress")
@@ -97,7 +101,7 @@ def test_transfer(program: str, ctl: str) -> None:
             new.stop(signal.SIGKILL)
             store.check_job_ends()
             before = store.bytes_read()
-            new.start()
+            new.start(SLOW_DISK + seconds)
             check(store.size * 0.8 < store.bytes_read() - before < store.size * 1.2, "read %d of %d bytes" % (store.bytes_read() - before, store.size))
             check(store.bytes_cached() < store.size / 2, "the transfer has filled the OS page cache")
             assert sum("fetching a snapshot from a peer" in line for line in new.log()) == 2
@@ -107,9 +111,10 @@ def test_transfer(program: str, ctl: str) -> None:
 
 
 @pytest.mark.parametrize("command", ["snapshot save file", "endpoint hashkv"])
-def test_client_job(program: str, ctl: str, tmp_path: str, command: str) -> None:
+@pytest.mark.parametrize("seconds", READ_SECONDS)
+def test_client_job(program: str, ctl: str, tmp_path: str, command: str, seconds: int) -> None:
     """The first client dies."""
-    with Node(program, FLAGS, start=False) as node, slow_store(node, 24 << 20) as store:
+    with Node(program, FLAGS, start=False) as node, slow_store(node, 24 << 20, seconds) as store:
         argv = [ctl, "--endpoints", node.endpoint, *command.split()]
         with subprocess.Popen(argv, cwd=tmp_path) as first:
             wait_until(lambda: store.bytes_read() > store.size / 20, "the job reads")
@@ -122,3 +127,23 @@ def test_client_job(program: str, ctl: str, tmp_path: str, command: str) -> None
         if "snapshot" in command:
             done = subprocess.run([ctl, "hashkv", "file"], cwd=tmp_path, capture_output=True, text=True)
         assert str(store.hash) in done.stdout
+
+
+def test_stop_waits_for_snap_db(program: str, ctl: str) -> None:
+    """The store exceeds memory, so the last refresh is slow.  Each step of progress postpones the limits of rusd and systemd."""
+    with Node(program, FLAGS, start=False) as node, slow_store(node, 76 << 20, 4, 80 << 20), \
+         socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind("\0manager")
+        manager.settimeout(PATIENCE)
+        node.stop()
+        node.environment.update(NOTIFY_SOCKET="@manager", RUSD_SNAP_DB_INTERVAL="24h")
+        node.start()
+        assert manager.recv(100) == b"READY=1"
+        with contextlib.closing(Client(node.endpoint)) as client:
+            revision = client.put(b"last", b"").header.revision
+        node.send(signal.SIGTERM)
+        for _ in range(2):
+            assert manager.recv(100) == b"EXTEND_TIMEOUT_USEC=600000000"
+        assert node.wait() == -signal.SIGTERM
+        copy = shutil.copy(node.data + "/member/snap/db", node.directory)
+        assert '"revision":%d,' % revision in subprocess.check_output([ctl, "snapshot", "status", copy, "-w", "json"], text=True)

@@ -311,11 +311,20 @@ hash_after_history(bool compresses, uint32_t hashes[3])
 	snapshot = fixture_snapshot(fixture);
 	hashes[1] = hash_kv_at(&snapshot, 0);
 	hashes[2] = hash_kv_at(&snapshot, fixture->model.compacted);
-	assert_int_equal(hash_all_begin(&snapshot, &job), RUSD_OK);
-	while ((status = hash_all_step(job, &hashes[0])) == RUSD_AGAIN)
-		continue;
-	assert_int_equal(status, RUSD_OK);
-	hash_all_end(job);
+	for (int trusts_frames = 0; trusts_frames < 2; trusts_frames++)
+	{
+		uint32_t hash;
+
+		assert_int_equal(hash_all_begin(&snapshot, &job), RUSD_OK);
+		if (trusts_frames)
+			hash_all_trust_frames(job);
+		while ((status = hash_all_step(job, &hash)) == RUSD_AGAIN)
+			continue;
+		assert_int_equal(status, RUSD_OK);
+		hash_all_end(job);
+		assert_true(!trusts_frames || hash == hashes[0]);
+		hashes[0] = hash;
+	}
 	snapshot_unpin(&snapshot);
 	fixture_destroy(fixture);
 	return snapshot.root.pages_used;

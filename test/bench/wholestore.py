@@ -1,6 +1,6 @@
 """Jobs that read a whole store that exceeds memory: the first compaction, a snapshot, a hash and a new member.
 
-Each member runs in a cgroup of its own, which needs root.  Bytes read are those of the first member's cgroup.
+Each member runs in a cgroup of its own, which needs root.  Bytes read and CPU time are those of the first member's cgroup.
 
 test/bench/wholestore.py
 """
@@ -30,6 +30,7 @@ READ_GOALS = {"first compaction": None, "snapshot": 2.5, "HashKV": 1.5, "new mem
 
 class Cost(NamedTuple):
     seconds: float
+    cpu: float                  # in seconds, including the lone puts
     read: float                 # as a multiple of the data file
     slowdown: float             # p99 of a lone put, as a multiple of that just before the job
 
@@ -63,16 +64,16 @@ def run_jobs(args: argparse.Namespace, server: Grouped, memory: int) -> dict[str
         lone = Writing(args, server, m=1, k=1, p="lone")
         try:
             quiet = lone.during(sized(args, QUIET_SECONDS))
-            before, began = bytes_read(server.group), time.monotonic()
+            before, cpu, began = bytes_read(server.group), server.group.cpu_seconds(), time.monotonic()
             job()
-            seconds, read = time.monotonic() - began, bytes_read(server.group) - before
+            seconds, cpu, read = time.monotonic() - began, server.group.cpu_seconds() - cpu, bytes_read(server.group) - before
         except BaseException:
             lone.process.kill()
             raise
         during = lone.stop(may_time_out=True)
-        found[name] = Cost(seconds, read / size, during["p99_us"] / quiet["p99_us"])
-        print("        %-17s %7.1f s   %6.0f MB read of %6.0f   p99 of a put %7.0f us, before %7.0f us" % (
-            name, seconds, read / 1e6, size / 1e6, during["p99_us"], quiet["p99_us"]), flush=True)
+        found[name] = Cost(seconds, cpu, read / size, during["p99_us"] / quiet["p99_us"])
+        print("        %-17s %7.1f s   %6.1f s of CPU   %6.0f MB read of %6.0f   p99 of a put %7.0f us, before %7.0f us" % (
+            name, seconds, cpu, read / 1e6, size / 1e6, during["p99_us"], quiet["p99_us"]), flush=True)
 
     def compact() -> None:
         client.call("KV/Compact", client.message("CompactionRequest", revision=client.range(b"none").header.revision, physical=True), PATIENCE)
@@ -92,6 +93,7 @@ def limited(program: str, memory: int, directory: str | None = None) -> Iterator
     with Group("whole-store") as group:
         check(group.path is not None, "cannot create a cgroup: that needs root")
         group.limit(memory)
+        group.count_cpu()
         with Grouped(group, program, FLAGS, directory=directory, start=False) as server:
             group.limit_read_rate(server.directory, 1 << 40)        # version 1 counts reads only under a limit
             yield server
@@ -118,6 +120,7 @@ def whole_store(args: argparse.Namespace, keys: int, updates: int, memory: int, 
             yield alone(job + ": seconds", cost.seconds)
         else:
             yield beside(job + ": seconds", cost.seconds, other.seconds, most=2 if job == "snapshot" else None)
+        yield alone(job + ": CPU seconds", cost.cpu, other and other.cpu)
         yield alone(job + ": bytes read per byte stored", cost.read, other and other.read, most=READ_GOALS[job])
         yield alone(job + ": p99 of a put, times that before", cost.slowdown, other and other.slowdown, most=2)
 

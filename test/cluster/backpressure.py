@@ -107,7 +107,7 @@ def test_small_calls_overtake(node: Node) -> None:
         waits = node.metrics()["rusd_memory_waits_total"]
         with standing_still(*node.of_kind("walwriter")):
             # Reservations expire, so more puts would eventually exhaust the connection's memory, and it would not be read.
-            puts = begin_puts([client], 55, 50000)
+            puts = begin_puts([client], 80, 50000)
             wait_until(lambda: node.metrics()["rusd_memory_waits_total"] > waits, "puts wait")
             keep_alive()
             client.range(b"absent", serializable=True)

@@ -2,10 +2,14 @@
 
 test/cluster/bursts.py
 """
+import signal
+import struct
+
 import pytest
 
 from backpressure import TIMEOUT, all_succeed
 from cluster import STEADY_MS, Cluster
+from frames import SETTINGS, Frames, frame
 from node import Client, noise, standing_still, wait_until
 
 pytestmark = pytest.mark.slow
@@ -79,3 +83,16 @@ def test_writes_return_values(node, client, size):
     for response in (write.result() for write in writes):
         large, written = response.responses[1].response_range.kvs
         assert (large.value, written.mod_revision) == (value, response.header.revision)
+
+
+def test_shutdown_ends_an_applied_write_before_its_connection(node, client):
+    """Clients report a closed connection as UNAVAILABLE, which invites a retry [rpc-34]."""
+    initial_window_size, cancel = 4, 8
+    with Frames(int(node.endpoint.rpartition(":")[2])) as stalled:
+        stalled.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", initial_window_size, 0)))
+        put = stalled.open("KV/Put", client.message("PutRequest", key=b"key"), more=False)
+        wait_until(lambda: client.range(b"key").count, "the put is applied")
+        node.send(signal.SIGTERM)
+        stalled.read(lambda: put in stalled.ends, "the put ends")
+        assert stalled.ends[put] == "reset %d" % cancel
+    assert node.wait() == 0

@@ -582,13 +582,15 @@ give_memory_back(Session *session)
  * calls may finish within T_req, which is 5 s plus two election timeouts (BOOT-51).
  *
  * Not all clients close an idle connection after the GOAWAY.  So an idle connection is cut after
- * LINGER_MS, which is enough time for the client to see the GOAWAY.
+ * LINGER_MS, which is enough time for the client to see the GOAWAY.  The errors of applied writes get
+ * as long to cross a full link.
  */
 static void
 drain(Session *session, uint64_t now_ns)
 {
 	bool idle = (net_session_streams(session->net) == 0 && !front_is_busy(session->rpc)) ||
 				session->rpc->is_terminated;
+	uint64_t linger_ns = (uint64_t) LINGER_MS * NS_PER_MS;
 
 	if (atomic_load_explicit(&my_shm->requests->member_removed, memory_order_relaxed) != 0)
 		front_stop(session->rpc);
@@ -599,8 +601,12 @@ drain(Session *session, uint64_t now_ns)
 		net_session_drain(session->net);
 		return;
 	}
-	if (now_ns - session->drain_began_ns >=
-		(idle ? (uint64_t) LINGER_MS * NS_PER_MS : config_request_limit_ns()))
+	if (now_ns - session->drain_began_ns >= config_request_limit_ns() - linger_ns)
+	{
+		flush(session);
+		front_end_applied(session->rpc);
+	}
+	if (now_ns - session->drain_began_ns >= (idle ? linger_ns : config_request_limit_ns()))
 	{
 		front_stop(session->rpc);
 		flush(session);

@@ -106,5 +106,10 @@ extern void front_end_endless(Rpc *rpc);
  * when it stops, because the other members do not answer it any more (CLUSTER-33).
  */
 extern void front_stop(Rpc *rpc);
+/*
+ * Ends the applied writes whose responses are not completely sent [rpc-34].  Call it a while before
+ * the connection is cut, which clients would report as UNAVAILABLE.
+ */
+extern void front_end_applied(Rpc *rpc);
 
 #endif /* FRONT_FRONT_H */

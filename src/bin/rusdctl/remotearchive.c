@@ -75,7 +75,7 @@ static void
 remote_archive_record(const Catalog *catalog, bool has_succeeded)
 {
 	/* No member looks into the directory of a single history, or where a command copies to. */
-	if (catalog->token > COMMAND_TOKEN &&
+	if (catalog->token != 0 && catalog->token != COMMAND_TOKEN &&
 		!(has_succeeded ? catalog_put_marker(catalog, MARKER_REHEARSED, "") &&
 							  catalog_remove_marker(catalog, MARKER_REHEARSAL_FAILED, "")
 						: catalog_put_marker(catalog, MARKER_REHEARSAL_FAILED, "")))

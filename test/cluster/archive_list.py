@@ -161,6 +161,7 @@ def test_reads_little_of_a_large_archive(program, top):  # noqa: F811
         backup = (top / "saved").rename(flat / (last.name[17:33] + ".db"))
         parts = write(node, flat, 6)
         node.stop()
+    min(flat.glob("*.db")).unlink()
     # No replay needs this part, but its size counts.
     with open(flat / ("%016x-%016x.part" % (1, 1)), "wb") as large:
         large.truncate(33 << 20)

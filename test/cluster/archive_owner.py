@@ -101,12 +101,9 @@ def test_target_in_abandoned_entries(site):
     choose(pods, pods.histories()[0])
     archived(pods.seed, revision + 1)
     ended = pods.offline("rehearse", "--to-revision=%d" % revision)
-    assert ended.returncode != 0 and "refused-" in ended.stderr
     # The chosen branch begins with a later backup, so its directory is no alternative.
-    next(pods.histories()[0].glob("refused-*")).unlink()
-    advice = pods.offline("rehearse", "--to-revision=%d" % revision).stderr
-    assert "is ambiguous" in advice and advice.count("`rusdctl ") == 1
-    obey(pods.program, quoted(advice, "snapshot rehearse"), pods.top, TMPDIR=str(pods.top / "scratch"))
+    assert ended.returncode != 0 and "is ambiguous" in ended.stderr and ended.stderr.count("`rusdctl ") == 1
+    obey(pods.program, quoted(ended.stderr, "snapshot rehearse"), pods.top, TMPDIR=str(pods.top / "scratch"))
 
 
 @pytest.mark.parametrize("count, has_backup", [(1, False), (2, True)])
@@ -425,7 +422,8 @@ def test_drill_blocks_no_restore_of_a_copy(site):
     drill.seed.stop()
     for path in own.iterdir():
         os.utime(path, (0, 0))
-    assert original.come_back()[0] == [b"key"]
+    original.begin(1)
+    assert original.state()[0] == [b"key"]
 
 
 def test_snapshot_file_names_its_history(site, top):

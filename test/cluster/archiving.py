@@ -386,7 +386,7 @@ def test_staged_files_deleted(program: str, ctl: str, lost: str) -> None:
         for part in waiting()[:1 if lost == "first" else None]:
             os.truncate(part, 0) if lost == "emptied" else os.unlink(part)
         if lost == "directory":
-            shutil.rmtree(staging)
+            os.rename(staging, outage + ".staged")      # at once, because each retry creates a file there
         os.rmdir(outage)
         wait_until(lambda: len(archive.files(".db")) > 1, "a new backup", every=0.1)
         reports(node)

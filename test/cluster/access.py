@@ -261,6 +261,9 @@ def outcome_of(code, text):
         return "denied"
     if re.search("not supported for learner|follows another one|there is no connection available", text):
         return "refused"
+    # grpcio reports a plain HTTP error in either way, whichever of its status and body it handles first.
+    if text == "Stream removed (Data frame with END_STREAM flag received)":
+        code = "UNIMPLEMENTED"
     return {"UNAVAILABLE": "closed", "UNIMPLEMENTED": "closed", "DEADLINE_EXCEEDED": "silent"}.get(code, code)
 
 

@@ -18,13 +18,13 @@ pytestmark = pytest.mark.slow
 
 # What a program sees that asks for the newest calls itself: clone3, faccessat2, and the seal of Linux 5.1.
 PROBE = """
-import ctypes, errno, fcntl, os
+import ctypes, errno, fcntl
 libc = ctypes.CDLL(None, use_errno=True)
 def error(number):
     return errno.errorcode[ctypes.get_errno()] if libc.syscall(number, -1, -1, -1, -1) < 0 else "none"
 def seal():
     try:
-        fcntl.fcntl(os.memfd_create("x", os.MFD_ALLOW_SEALING), 1033, 0x10)
+        fcntl.fcntl(libc.memfd_create(b"x", 2), 1033, 0x10)
         return "none"
     except OSError as e:
         return errno.errorcode[e.errno]

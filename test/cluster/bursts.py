@@ -95,4 +95,4 @@ def test_shutdown_ends_an_applied_write_before_its_connection(node, client):
         node.send(signal.SIGTERM)
         stalled.read(lambda: put in stalled.ends, "the put ends")
         assert stalled.ends[put] == "reset %d" % cancel
-    assert node.wait() == 0
+    assert node.wait() == -signal.SIGTERM

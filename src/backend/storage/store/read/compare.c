@@ -148,7 +148,7 @@ compare_interval(IntervalCompare *state, const Snapshot *snapshot, const Op *com
 				 int64_t view_main, uint64_t *left, bool *holds)
 {
 	RangeItem item;
-	Status status;
+	Status status = RUSD_OK;
 
 	if (!state->is_walking)
 	{

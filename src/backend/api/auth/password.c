@@ -391,10 +391,14 @@ hasher_create(Shm *shm, uint32_t slot, void (*wake)(void *arg), void *arg, Hashe
 static void
 hasher_give_back(Hasher *hasher, HashJob *job, Status status)
 {
+	HashJob **end = &hasher->done;
+
 	explicit_bzero(job->secret, sizeof(job->secret));
 	job->status = status;
-	job->next = hasher->done;
-	hasher->done = job;
+	job->next = NULL;
+	while (*end != NULL)
+		end = &(*end)->next;
+	*end = job;
 }
 
 /*

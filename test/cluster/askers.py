@@ -13,7 +13,7 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from changes import GROUPS, IN_GROUP, KEYS
 from model import CREATE, KEY, MOD, VALUE, VERSION, Answer, Model, Query, answer_of, event_of
-from node import Client, Failure, check
+from node import Client, Failure, check, text_of
 from past import Session, Spec, Told, judge
 
 LIMIT = 30.0                    # seconds for an answer
@@ -68,7 +68,7 @@ class Asker(threading.Thread):
                 ask()
                 self.done[kind] += 1
             except grpc.RpcError as error:
-                told = error.code().name, error.details()
+                told = error.code().name, text_of(error)
                 if told[0] not in GONE and told not in [COMPACTED, *ENDED]:
                     self.crashed = "%s: %s %s" % (kind, *told)
                     return

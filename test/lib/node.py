@@ -657,6 +657,12 @@ class Client:
         self.channel.close()
 
 
+def text_of(error: Any) -> str:
+    """Versions of grpc differ in what they wrap around a reset."""
+    reset = re.search(r"Received RST_STREAM with error code \d+", error.details() or "")
+    return reset[0] if reset else error.details()
+
+
 def error_of(call: Callable[..., Any], *arguments: Any, **named: Any) -> tuple[str, str] | None:
     """(code name, text) of a call that is to fail; None if it succeeds."""
     import grpc
@@ -664,10 +670,11 @@ def error_of(call: Callable[..., Any], *arguments: Any, **named: Any) -> tuple[s
         call(*arguments, **named)
         return None
     except grpc.RpcError as error:
+        text = text_of(error)
         # Like etcd, rusd resets a stream at its deadline.  grpc compares that with a cached time, which may be old on a busy machine.
-        if error.details() == "Received RST_STREAM with error code 8" and hasattr(error, "time_remaining") and error.time_remaining() == 0:
-            return "DEADLINE_EXCEEDED", error.details()
-        return error.code().name, error.details()
+        if text == "Received RST_STREAM with error code 8" and hasattr(error, "time_remaining") and error.time_remaining() == 0:
+            return "DEADLINE_EXCEEDED", text
+        return error.code().name, text
 
 
 HAPPENED = ("etcdserver: member not found", "etcdserver: Peer URLs already exists", "etcdserver: can only promote a learner member")

@@ -530,7 +530,24 @@ end_with_survivor(Site *site)
 				  site - world.sites, restored.history_id, restored.message);
 }
 
-/* With all volumes lost, a restore works at once, or with the choice or target that it names. */
+/* A rollback of all volumes can leave a backup of the abandoned branch. */
+static bool
+move_backup_away(const char *message)
+{
+	char directory[CATALOG_NAME_BYTES], name[CATALOG_NAME_BYTES];
+	const char *advice = strstr(message, "that backup, move ");
+	Object *backup;
+
+	if (advice == NULL || sscanf(message, "archive/%42s", directory) != 1 ||
+		sscanf(advice, "that backup, move %40s", name) != 1 ||
+		!world.histories[directory_history(directory)].has_branches)
+		return false;
+	backup = objects_find(&world.bucket, directory, name);
+	objects_remove(&world.bucket, backup);
+	return backup != NULL;
+}
+
+/* With all volumes lost, a restore works at once, or after the steps that it names. */
 static void
 end_without_data(const char *token)
 {
@@ -547,6 +564,11 @@ end_without_data(const char *token)
 		(void) snprintf(directory, sizeof(directory), "%.42s", name + 1);
 		(void) choose(directory);
 		restored = restore_now(token, latest, PURPOSE_UNATTENDED);
+	}
+	if (restored.status != RUSD_OK && move_backup_away(restored.message))
+	{
+		end_without_data(token);
+		return;
 	}
 	if (restored.status != RUSD_OK &&
 		(advice = strstr(restored.message, "--restore-to-revision ")) != NULL)

@@ -213,6 +213,23 @@ a_choice_continues_the_directory_with_a_backup(void **state)
 }
 
 static void
+a_choice_undoes_a_move_without_a_backup(void **state)
+{
+	CatalogHistory own = add_directory(1, OWN, 1, 20, BACKUP);
+	CatalogHistory other = add_directory(2, OTHER, 1, 30, LINEAGE_NAME);
+	CatalogHistory moved = add_directory(3, OWN, 1, 0, ARCHIVE_CHOSEN), again;
+
+	(void) state;
+	replace(moved, own, 20, 0);
+	replace(moved, other, 30, 0);
+	again = add_directory(4, OWN, 1, 0, ARCHIVE_CHOSEN);
+	replace(again, own, 20, 0);
+	read_catalog(OWN);
+	assert_null(lineage_stand_in(&catalog, find(moved)));
+	assert_ptr_equal(lineage_stand_in(&catalog, find(again)), find(own));
+}
+
+static void
 a_member_does_not_extend_a_choice(void **state)
 {
 	CatalogHistory first = add_directory(1, OWN, 1, 30, BACKUP);
@@ -254,11 +271,12 @@ is_held(uint64_t id)
 	return view.is_replaced;
 }
 
+/* The cluster has taken the token of its successor. */
 static void
 only_a_longer_directory_frees_a_replaced_cluster(void **state)
 {
-	CatalogHistory first = add_directory(1, OWN, 1, 20, BACKUP);
-	CatalogHistory second = add_directory(2, OWN, 1, 30, BACKUP);
+	CatalogHistory first = add_directory(1, OTHER, 1, 20, BACKUP);
+	CatalogHistory second = add_directory(2, OTHER, 1, 30, BACKUP);
 
 	(void) state;
 	replace(add_directory(3, OWN, 2, 10, BACKUP), second, 30, 0);
@@ -277,6 +295,7 @@ main(void)
 		TEST(logged_times_decide_only_without_markers),
 		TEST(a_pending_target_is_found_in_any_order),
 		TEST(a_choice_continues_the_directory_with_a_backup),
+		TEST(a_choice_undoes_a_move_without_a_backup),
 		TEST(a_member_does_not_extend_a_choice),
 		TEST(only_a_longer_directory_frees_a_replaced_cluster),
 	};

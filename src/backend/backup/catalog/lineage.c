@@ -106,6 +106,18 @@ has_moved(Catalog *catalog, const CatalogHistory *chosen, CatalogHistory *other)
 	return false;
 }
 
+/* It has moved parts without a backup to this token, which a further choice must undo. */
+static bool
+is_void_choice(Catalog *catalog, CatalogHistory *history)
+{
+	for (CatalogHistory *other = catalog->histories; other < history && !history->has_backup;
+		 other++)
+		if (has_moved(catalog, history, other) && catalog_measure(catalog, other)->has_files &&
+			!other->has_backup)
+			return true;
+	return false;
+}
+
 CatalogHistory *
 lineage_parent(Catalog *catalog, const CatalogHistory *history)
 {
@@ -126,7 +138,8 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 			(is_same_cluster(other, history) &&
 			 (has_outrun(catalog, other, parent) ||
 			  (other->sequence == parent->sequence && !parent->has_backup &&
-			   !FAULT(archive_empty_twin_is_parent))) &&
+			   !FAULT(archive_empty_twin_is_parent)) ||
+			  (history->is_chosen && is_void_choice(catalog, parent))) &&
 			 other->has_backup))
 			parent = other;
 	}

@@ -58,8 +58,10 @@ replay_check_part(const PartReplay *replay, const PartHeader *part)
 	if (term != archive->term)
 		return archive_fail(archive, RUSD_INVALID, "",
 							"the backup and the WAL belong to different histories: entry %" PRIx64
-							" has the terms %" PRIu64 " and %" PRIu64,
-							archive->index, archive->term, term);
+							" has the terms %" PRIu64 " and %" PRIu64
+							": to do without that backup, move %s out of the archive",
+							archive->index, archive->term, term,
+							*archive->backup.name != '\0' ? archive->backup.name : "it");
 	if (furthest == NULL || part->first_index > furthest->last_index ||
 		!part_conflicts(furthest, part))
 		return RUSD_OK;

@@ -66,6 +66,8 @@ async function main() {
   };
   if (authority) {
     options.credentials = { rootCertificate: fs.readFileSync(authority), certChain: fs.readFileSync(certificate), privateKey: fs.readFileSync(key) };
+    // grpc-js would send the IP address as the server name, which Node.js rejects.
+    options.grpcOptions = { 'grpc.ssl_target_name_override': 'localhost' };
   }
   const client = new Etcd3(options);
   const orders = readline.createInterface({ input: process.stdin });

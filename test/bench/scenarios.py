@@ -21,6 +21,7 @@ COST_IN_FLIGHT, BYTES_IN_FLIGHT, REPLICATED_IN_FLIGHT = 2000, 32 * MB, MB
 OVERHEAD = 100                  # bytes for each key
 WINDOW = 64 * 1024              # that an unread stream fills
 IDLE_STREAMS_PER_MIB = 20       # of a member's memory, as reference/memory.md promises
+TOKEN_STREAMS_PER_MIB = 15      # the same with authentication
 IDLE_STREAMS_MAX = 10000
 DUMP_BYTES = 3 * MB
 
@@ -238,7 +239,8 @@ def with_small_disk(environment: Environment, program: Program) -> Program:
 
 
 def draw_idle_streams(chooser: random.Random, environment: Environment, program: Program) -> Program:
-    most = min(IDLE_STREAMS_PER_MIB * environment.memory_mib or math.inf, IDLE_STREAMS_MAX)
+    per_mib = TOKEN_STREAMS_PER_MIB if environment.users else IDLE_STREAMS_PER_MIB
+    most = min(per_mib * environment.memory_mib or math.inf, IDLE_STREAMS_MAX)
     # Connections and unread streams take from the same memory.
     if program.vanish or program.fill or program.connections > 8 or program.unread > 40:
         return program

@@ -29,7 +29,7 @@ from order import by_dump, by_range, by_watch, same
 from rusdfaults import INJECTED, PROCESSES
 from wgl import Undecided, Values, linearizable
 from witness import Witness, give_witness, wait_well
-from workload import Group, Workload
+from workload import Group, Workload, common_prefix
 
 pytestmark = pytest.mark.busy
 
@@ -176,7 +176,7 @@ class Run:
         """Checks each short group by search, without the log."""
         groups, undecided = collections.defaultdict(list), 0
         for op in self.workload.ops:
-            prefix = os.path.commonprefix(sorted(keys_of(op)))
+            prefix = common_prefix(keys_of(op))
             if prefix.startswith("s"):
                 groups[prefix.split("/")[0]].append(op)
         for name, ops in sorted(groups.items()):

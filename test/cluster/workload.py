@@ -10,11 +10,10 @@ test/cluster/workload.py
 """
 from __future__ import annotations
 
-import os
 import random
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from cluster import Cluster
@@ -31,6 +30,11 @@ NO_SUCH_LEASE = 0x7001
 SURELY_FAILED = [("NOT_FOUND", None), ("INVALID_ARGUMENT", None), ("FAILED_PRECONDITION", None), ("OUT_OF_RANGE", None),
                  ("UNKNOWN", "raft proposal dropped"), ("UNKNOWN", "etcdserver: too many requests"),
                  ("UNAVAILABLE", "failed to connect to all addresses")]
+
+
+def common_prefix(keys: Collection[str]) -> str:
+    first, last = min(keys, default=""), max(keys, default="")
+    return next((first[:i] for i, letter in enumerate(first) if letter != last[i]), first)
 
 
 def surely_failed(error: Any) -> bool:
@@ -166,7 +170,7 @@ def call_of(client: Client, op: Op, bad: bool) -> tuple[str, Any, Callable[[Any]
     keys = a["keys"]
     low, high = keys[0].encode(), b""
     if len(keys) > 1:                   # all that begin alike
-        low = os.path.commonprefix(keys).encode()
+        low = common_prefix(keys).encode()
         high = low[:-1] + bytes([low[-1] + 1])
     return ("KV/Range", message("RangeRequest", key=low, range_end=high, serializable=op.f == "serial"),
             lambda r: {"rev": r.header.revision, "found": dict({k: None for k in keys}, **{kv.key.decode(): kv.value.decode() for kv in r.kvs})})

@@ -10,7 +10,7 @@ from __future__ import annotations
 import base64, random
 from typing import Any
 
-from vectors import ENUM_FIELDS, EXTRA, METHODS, ROUTES, TYPES
+from vectors import ENUM_FIELDS, EXTRA, METHODS, ROUTES, TYPES, is_repeated
 
 Message = dict[str, Any]
 Step = dict[str, Any]
@@ -448,7 +448,7 @@ class Gateway:
         out, types = {}, TYPES[name].DESCRIPTOR.fields_by_name
         for field, value in fields.items():
             form = types[field]
-            several = form.label == form.LABEL_REPEATED
+            several = is_repeated(form)
             values = [self.value(name, form, one) for one in (value if several else [value])]
             out[self.random.choice([field, form.json_name])] = values if several else values[0]
         return out

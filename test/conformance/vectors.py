@@ -161,6 +161,11 @@ def to_bytes(v: str | dict[str, Any], names: Names) -> bytes:
     return v.encode("latin-1")
 
 
+def is_repeated(field: Any) -> bool:
+    """Debian's protobuf has only the label, and current ones have none."""
+    return field.is_repeated if hasattr(field, "is_repeated") else field.label == field.LABEL_REPEATED
+
+
 def to_message(cls: type[Any], src: dict[str, Any], names: Names) -> Any:
     """JSON object to message. Bytes are text of one character a byte; enums go by name; $names are looked up."""
     msg = cls()
@@ -181,11 +186,11 @@ def to_message(cls: type[Any], src: dict[str, Any], names: Names) -> Any:
             return bool(x) if f.type == f.TYPE_BOOL else int(x)
         if f.type == f.TYPE_MESSAGE:
             sub = TYPES[f.message_type.full_name]
-            if f.label == f.LABEL_REPEATED:
+            if is_repeated(f):
                 getattr(msg, field).extend(to_message(sub, x, names) for x in v)
             else:
                 getattr(msg, field).CopyFrom(to_message(sub, v, names))
-        elif f.label == f.LABEL_REPEATED:
+        elif is_repeated(f):
             getattr(msg, field).extend(scalar(x) for x in v)
         else:
             setattr(msg, field, scalar(v))
@@ -219,9 +224,9 @@ def from_message(msg: Any, names: Names, loose: Collection[str] = ()) -> dict[st
             if f.type == f.TYPE_BYTES:
                 return "sha256:%s:%d" % (hashlib.sha256(x).hexdigest()[:16], len(x)) if len(x) > 256 else x.decode("latin-1")
             return x
-        if f.label == f.LABEL_REPEATED and f.type == f.TYPE_MESSAGE and f.message_type.GetOptions().map_entry:
+        if is_repeated(f) and f.type == f.TYPE_MESSAGE and f.message_type.GetOptions().map_entry:
             out[f.name] = {k: from_message(v[k], names, loose) for k in sorted(v)}
-        elif f.label == f.LABEL_REPEATED:
+        elif is_repeated(f):
             out[f.name] = [one(x) for x in (sorted(v) if "%s.%s" % (d.name, f.name) in UNORDERED else v)]
         else:
             out[f.name] = one(v)

@@ -83,8 +83,9 @@ def restart(node: Node, program: str, memory: int) -> contextlib.closing[Client]
 
 
 def bytes_read(node: Node) -> int:
+    """The postmaster's count includes the children that have exited."""
     total = 0
-    for pid in node.processes():
+    for pid in node.pid, *node.processes():
         with contextlib.suppress(FileNotFoundError, ProcessLookupError), open("/proc/%d/io" % pid) as file:
             total += int(dict(line.split(": ") for line in file)["read_bytes"])
     return total
@@ -189,20 +190,20 @@ def test_small_store(program: str, ctl: str, tmp_path: pathlib.Path) -> None:
 def test_sorting_without_a_checkpointer(program: str, ctl: str) -> None:
     """The tools and InitialCorruptCheck also sort more versions at once than their own 4 MiB hold."""
     keys, memory = 600000, 128 << 20
-    with Cluster(program, 2, flags=FLAGS) as cluster, Group("large-store") as group:
+    with Group("large-store") as group, Cluster(program, 2, flags=FLAGS) as cluster:
         if group.path is None:
             pytest.skip("no cgroup can be created here")
         cluster.start()
         node = cluster.members["m0"]
         with contextlib.closing(Client(node.endpoint)) as client:
             for first in range(0, keys, BATCH):
-                puts = [{"request_put": {"key": b"key/%d" % n, "value": noise(400, n)}} for n in range(first, first + BATCH)]
+                puts = [{"request_put": {"key": b"key/%06d" % n, "value": noise(400, n)}} for n in range(first, first + BATCH)]
                 revision = client.call("KV/Txn", client.message("TxnRequest", success=puts)).header.revision
             client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
             client.put(b"last", b"")
             size = client.call("Maintenance/Status", client.message("StatusRequest")).dbSizeInUse
         node.group, argv = group, node.argv()
-        for command, limit in (["hashkv", node.data], 1.5), (["snapshot", "save", "--data-dir", node.data, "--stdout"], 2.5):
+        for command, limit in (["hashkv", "--data-dir", node.data], 1.5), (["snapshot", "save", "--data-dir", node.data, "--stdout"], 2.5):
             stop_and_limit(node, memory)
             before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock
             subprocess.run([*group.wrapper(), ctl, *command], stdout=subprocess.DEVNULL, check=True)
@@ -212,4 +213,3 @@ def test_sorting_without_a_checkpointer(program: str, ctl: str) -> None:
         with restart(node, program, memory):
             assert node.logged("initial corruption checking passed")
             check(size / 2 < bytes_read(node) < 1.5 * size, "the start read %d of %d bytes" % (bytes_read(node), size))
-        node.stop()

@@ -112,9 +112,10 @@ def test_transfer(program: str, ctl: str, seconds: int) -> None:
 
 @pytest.mark.parametrize("command", ["snapshot save file", "endpoint hashkv"])
 @pytest.mark.parametrize("seconds", READ_SECONDS)
-def test_client_job(program: str, ctl: str, tmp_path: str, command: str, seconds: int) -> None:
-    """The first client dies."""
-    with Node(program, FLAGS, start=False) as node, slow_store(node, 24 << 20, seconds) as store:
+def test_client_job(program: str, ctl: str, tmp_path: str, monkeypatch: pytest.MonkeyPatch, command: str, seconds: int) -> None:
+    """The first client dies.  The store grows with `seconds`, because a backend responds to no ping while it waits for one read."""
+    monkeypatch.delenv("RUSDCTL_COMMAND_TIMEOUT")       # all other tests have one
+    with Node(program, FLAGS, start=False) as node, slow_store(node, (24 << 20) * seconds // 9, seconds) as store:
         argv = [ctl, "--endpoints", node.endpoint, *command.split()]
         with subprocess.Popen(argv, cwd=tmp_path) as first:
             wait_until(lambda: store.bytes_read() > store.size / 20, "the job reads")

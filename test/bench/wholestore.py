@@ -42,16 +42,13 @@ def bytes_read(group: Group) -> int:
         return sum(int(words[2]) for words in map(str.split, file) if words[1] == "Read")
 
 
-def add_learner(server: Grouped, client: Client, memory: int) -> None:
-    with Group("learner") as group:
-        group.limit(memory)
-        with Grouped(group, server.program, FLAGS, start=False) as learner:
-            urls = ["http://127.0.0.1:%d" % node.peer for node in (server, learner)]
-            learner.flags += ["--name=learner", "--initial-cluster=default=%s,learner=%s" % tuple(urls), "--initial-cluster-state=existing"]
-            change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=urls[1:], isLearner=True))
-            learner.launch()
-            wait_until(lambda: learner.process.poll() is not None or learner.healthy(), "the learner has the data", PATIENCE, every=1)
-            check(learner.process.poll() is None, "the learner has stopped")
+def add_learner(server: Grouped, client: Client, learner: Grouped) -> None:
+    urls = ["http://127.0.0.1:%d" % node.peer for node in (server, learner)]
+    learner.flags += ["--name=learner", "--initial-cluster=default=%s,learner=%s" % tuple(urls), "--initial-cluster-state=existing"]
+    change_members(client, "MemberAdd", client.message("MemberAddRequest", peerURLs=urls[1:], isLearner=True))
+    learner.launch()
+    wait_until(lambda: learner.process.poll() is not None or learner.healthy(), "the learner has the data", PATIENCE, every=1)
+    check(learner.process.poll() is None, "the learner has stopped")
 
 
 def run_jobs(args: argparse.Namespace, server: Grouped, memory: int) -> dict[str, Cost]:
@@ -83,7 +80,9 @@ def run_jobs(args: argparse.Namespace, server: Grouped, memory: int) -> dict[str
         [os.path.join(os.path.dirname(args.server), "rusdctl"), "--endpoints", server.endpoint, "snapshot", "save", "--stdout"],
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True))
     measure("HashKV", lambda: client.hash(timeout=PATIENCE))
-    measure("new member", lambda: add_learner(server, client, memory))
+    # Deleting the learner's files can take minutes, and is no part of the job.
+    with limited(server.program, memory) as learner:
+        measure("new member", lambda: add_learner(server, client, learner))
     client.close()
     return found
 

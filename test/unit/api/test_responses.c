@@ -613,6 +613,8 @@ plan_bursts(void)
 static void
 plan_slow_streams(void)
 {
+	Worker other = {.rest = 20};
+
 	plan.load_ns = 9 * SECOND;
 	plan.memory = 256 * MIB;
 	plan.rate = MIB;
@@ -620,7 +622,10 @@ plan_slow_streams(void)
 	plan.keys[LARGE] = 2;
 	plan.puts[TINY] = 1000;
 	add_workers(ONE_OF(200, 260, 300), 1, (Worker){.role = STREAMS, .region = LARGE, .pace = 20});
-	add_workers(1, 0, (Worker){.role = ONE_OF(GETS, DUMPS, WRITES), .region = LARGE, .rest = 20});
+	/* A writer must not delete the streams' keys, or they would end at once. */
+	other.role = ONE_OF(GETS, DUMPS, WRITES);
+	other.region = other.role == WRITES ? MEDIUM : LARGE;
+	add_workers(1, 0, other);
 }
 
 static void

@@ -124,12 +124,11 @@ objects_put(Objects *objects, const char *directory, Object object)
 		violation("every wait ends", "the objects of %s keep growing", directory);
 	Check(objects->count < OBJECTS_MAX && strlen(directory) < sizeof(object.directory));
 	memcpy(object.directory, directory, strlen(directory) + 1);
-	object.stored_ns = clock_os.wall_ns(&clock_os) / NS_PER_S * NS_PER_S;
+	object.stored_ns = clock_os.wall_ns(&clock_os);
 	if (objects == &world.bucket)
-	{
 		oracle_note_upload(&object);
-		object.stored_ns -= object.stored_ns % world.resolution_ns;
-	}
+	object.stored_ns -=
+		object.stored_ns % (objects == &world.bucket ? world.resolution_ns : NS_PER_S);
 	*(there != NULL ? there : &objects->items[objects->count++]) = object;
 	note_change(objects, &object, "stores");
 }

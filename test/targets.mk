@@ -12,7 +12,7 @@ PYTHON = PATH="$(CURDIR)/build/venv/bin:$$PATH" $$([ -e build/venv/installed ] &
 PYTEST = MAKEFLAGS= $(PYTHON) -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
 quick-programs: all unit-programs
-server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
+server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(BUILD)/test/unit/test_shellcommand $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
 world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
 large-programs: all $(BUILD)/test/bench/load

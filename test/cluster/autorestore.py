@@ -14,7 +14,7 @@ import pytest
 import recovery
 from archiving import pasted
 from auto import AUTO, Pods, lose_volume, page, waits
-from node import PATIENCE, error_of, wait_until
+from node import PATIENCE, Failure, error_of, wait_until
 from recovery import RESTORE, content, started
 from skips import last_skip
 
@@ -274,7 +274,7 @@ def error_of_paste(pods, message, words):
     """A change of members waits until the others have been connected for 5 s."""
     try:
         pasted(pods.program, message, words, OTHER_MEMBER=pods.seed.endpoint)
-    except AssertionError as error:
+    except Failure as error:
         assert "unhealthy cluster" in str(error) or "not enough started" in str(error)
         return error
     return None

@@ -4,9 +4,12 @@ test/cluster/disk_full.py
 """
 from __future__ import annotations
 
+import base64
 import contextlib
+import json
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 from collections.abc import Callable, Iterator
@@ -256,6 +259,34 @@ def test_in_a_cluster(program: str, place: str) -> None:
             return status is not None and status.header.revision >= revision
         wait_until(follows, "the full one follows again", 2 * PATIENCE)
         check(Client(full.endpoint).range(b"k2999").count == 1, "a write is missing")
+
+
+def hung_download(node: Node) -> socket.socket:
+    body = json.dumps({"key": base64.b64encode(b"blob/").decode(), "range_end": base64.b64encode(b"blob0").decode()}).encode()
+    host, port = node.endpoint.rsplit(":", 1)
+    connection = socket.create_connection((host, int(port)), PATIENCE)
+    connection.sendall(b"POST /v3/kv/range HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s" % (host.encode(), len(body), body))
+    check(connection.recv(1), "the download does not begin")
+    return connection
+
+
+@pytest.mark.parametrize("leader", ["m0", "m1"])
+def test_hung_downloads(program: str, leader: str) -> None:
+    """Each download pins 6 MB that is then replaced.  The live data is small, so no member may stay full."""
+    with tmpfs() as place, Cluster(program, 3, flags=["--quota-backend-bytes=32000000", "--checkpoint-interval=1s"]) as cluster, contextlib.ExitStack() as downloads:
+        small = cluster.members["m0"]
+        small.flags.append("--wal-dir=" + small.data + ".wal")
+        small.data = os.path.join(place, "data")
+        cluster.start()
+        cluster.lead(leader)
+        client = Client(small.endpoint)
+        for turn in range(2 * SIZE_MIB // 6):
+            for i in range(20):
+                client.put(b"blob/%d" % i, os.urandom(300000))
+            client.call("KV/Compact", client.message("CompactionRequest", revision=client.put(b"turn/%d" % turn, b"").header.revision, physical=True))
+            downloads.enter_context(hung_download(small))
+        check(small.logged("no disk space to extend the data file"), "the disk was never full")
+        wait_until(lambda: not client.status().errors, "the member has disk space again")
 
 
 def error_of_write(file: BinaryIO) -> OSError | None:

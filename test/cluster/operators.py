@@ -3,6 +3,7 @@
 A block marked "sh" is run by the shell, its exports count for those behind it; "sh node1 node2" is run on these machines, one after the other, each being
 NODE there: a command that begins with rusd starts the server.  <!-- test: kill node2 --> is what the text around it says has happened.
 <!-- test: wait N --> waits until N voters are ok, by default three, and so does a comment "# wait until ... ok" in a block.
+<!-- test: no leader node1 --> waits until that member reports "no leader".
 "rusd FLAGS ..." starts or restarts a member with the last full command line that
 was given for NODE, and these flags added or changed.  <!-- test: run PAGE#ANCHOR --> runs a section that the text refers to.
 
@@ -33,6 +34,7 @@ SERVER = re.compile(r"^(rusd(?:_witness)? (?:[^\n]*\\\n)*[^\n]*\n)", re.M)
 # With the tests' usual timeouts, a single poll would wait a minute for a member that is down.
 WAIT = "until [ $(RUSDCTL_DIAL_TIMEOUT=2s RUSDCTL_COMMAND_TIMEOUT=5s rusdctl endpoint status --cluster -w table | " \
        "grep -v ' learner |' | grep -c ' ok |') = %s ]; do sleep 1; done"
+NO_LEADER = "until ETCDCTL_ENDPOINTS=http://%s:2379 rusdctl endpoint status | grep 'no leader'; do sleep 1; done"
 VOTERS = {"the member is": 1, "both members are": 2, "all members are": 3}
 
 # Nothing shows for how long the voters have been connected.  So, as cluster.md advises, a change is repeated after this one refusal.
@@ -202,6 +204,7 @@ def read(name: str) -> str:
         text = re.split(r"\n(?=#{2,%d} )" % len(heading[1]), text[heading.start():])[0]
     text = text.replace("<!-- test: bootstrap new -->", NEW_CLUSTER)
     text = re.sub(r"<!-- test: wait ?(\d?) -->", lambda found: "```sh\n%s\n```" % (WAIT % (found[1] or 3)), text)
+    text = re.sub(r"<!-- test: no leader (\w+) -->", lambda found: "```sh\n%s\n```" % (NO_LEADER % found[1]), text)
     text = re.sub(r"^# wait until (.*) ok$", lambda found: WAIT % VOTERS[found[1]], text, flags=re.M)
     return re.sub(r"<!-- test: run (\S+) -->", lambda found: read(found[1]), text)
 
@@ -232,7 +235,8 @@ def started(options) -> Iterator[Machines]:
         machines.end()
 
 
-@pytest.mark.parametrize("pages", [PAGES, ("security.md",)], ids=["manual", "security"])
+@pytest.mark.parametrize("pages", [PAGES, ("security.md",), ("cluster.md#bootstrapping-a-cluster", "reference/forcing.md")],
+                         ids=["manual", "security", "forcing"])
 def test_procedures(options, pages):
     found = [(title, pieces) for title, pieces in sections(pages) if title != WITNESS]
     check(found, "the pages have nothing to run")

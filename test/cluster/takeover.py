@@ -753,8 +753,10 @@ def test_manual(etcdctl: str, tmp_path) -> None:
     check(stop == ["systemctl", "stop", "etcd"] and start[:2] == ["rusd", "$FLAGS"], "the page replaces etcd with %s" % on_each)
 
     def run(block: list[list[str]], member: Member) -> str:
-        ours = {"etcdctl": etcdctl, "rusdctl": CTL, "/var/backups/etcd.db": str(tmp_path / "etcd.db"), "/var/lib/etcd": member.data}
-        return "".join(content.told("env", "ETCDCTL_ENDPOINTS=" + member.endpoint, *(ours.get(word, word) for word in words)) for words in block)
+        ours = {"etcdctl": [etcdctl], "rusdctl": [CTL], "rusd": [RUSD], "$FLAGS": member.argv()[1:], "/var/lib/etcd": [member.data],
+                "/var/backups/etcd.db": [str(tmp_path / "etcd.db")], "ETCDCTL_ENDPOINTS=http://node1:2379": ["ETCDCTL_ENDPOINTS=" + member.endpoint]}
+        exported = "ETCDCTL_ENDPOINTS=" + ",".join(one.endpoint for one in everyone)
+        return "".join(content.told("env", exported, *(part for word in words for part in ours.get(word, [word]))) for words in block)
 
     with Cluster(ETCD, 3, election_ms=ELECTION_MS) as cluster:
         everyone = list(cluster.members.values())
@@ -762,7 +764,7 @@ def test_manual(etcdctl: str, tmp_path) -> None:
         cluster.start()
         members(first)
         put(first, b"etcd")
-        run(before, first)
+        check("the configuration is valid" in run(before, first), "the flags are checked while etcd runs")
         for member in everyone:
             kill(member, number=signal.SIGTERM)
             member.program, member.flags = RUSD, flags + start[2:]

@@ -26,7 +26,7 @@ FAULTS = [("contrib/helm/templates/NOTES.txt", "see doc/guide.md#gone", "has no 
           ("src/a.c", '"(doc/guide.md, Another topic)"', "has no heading #another-topic"),
           ("doc/rusd.1", ".Pa doc/long\\-gone.md", "doc/long-gone.md does not exist"),
           ("doc/reference/new.md", "# New", "does not list doc/reference/new.md"),
-          ("doc/guide.md", "word\n" * 35000, "move details to doc/reference"),
+          ("doc/guide.md", "word\n" * 24000, "move details to doc/reference"),
           ("doc/guide.md", "| A cell (D7) |", '"D7": say it in plain words'),
           ("README", "Since 0.17.1.", '"0.17.1" is older than the previous release'),
           ("doc/rusd.1", "etcd:3.7.1-rusd.0.19.0.1", '"0.19.0" is older than the previous release'),
@@ -44,6 +44,11 @@ def lint(top: Path, files: dict[str, str]) -> subprocess.CompletedProcess[str]:
 
 def test_sound_tree(tmp_path: Path) -> None:
     done = lint(tmp_path, TREE)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_changelog_is_not_counted(tmp_path: Path) -> None:
+    done = lint(tmp_path, TREE | {"doc/changelog.md": TREE["doc/changelog.md"] + "word\n" * 24000})
     assert done.returncode == 0, done.stdout + done.stderr
 
 

@@ -251,6 +251,6 @@ def test_snapshot_from_before_a_restore_is_not_replaced(program: str) -> None:
         ctl(old, "snapshot", "save", backup)
         restore(restored, monday, "--initial-cluster", "default=http://127.0.0.1:%d" % restored.peer)
         restored.start()
-        for _ in range(2):
-            ctl(restored, "snapshot", "save", backup)
+        for words in ["--compress"], []:
+            ctl(restored, "snapshot", "save", *words, backup)
         check(sorted(glob.glob(backup + "*")) == [backup, "%s.revision-%d" % (backup, revision)], "%s" % os.listdir(old.directory))

@@ -6,7 +6,9 @@ import concurrent.futures
 import contextlib
 import gzip
 import hashlib
+import io
 import json
+import lzma
 import os
 import pty
 import random
@@ -14,6 +16,8 @@ import shutil
 import signal
 import socket
 import subprocess
+import tarfile
+import zipfile
 
 import grpc
 import pytest
@@ -32,6 +36,10 @@ INTERRUPTED, IO, USAGE = 5, 6, 128
 
 @pytest.fixture
 def store(ctl, node):
+    return filled_store(ctl, node)
+
+
+def filled_store(ctl, node):
     store = Store(ctl, node)
     rng = random.Random(1)
     store.fill({b"key-%d" % i: rng.randbytes(50_000) + b"text " * 20_000 for i in range(10)})
@@ -181,14 +189,63 @@ def test_bad_streams(store, ctl, tmp_path, seed):
     assert b"zstd stream is truncated" in run([ctl, "snapshot", "status", "/dev/stdin"], zstd(plain)[:-1], status=1).stderr
 
 
-def test_full_disk(store, ctl):
+def packed_forms(plain):
+    """In some of the tar files, a meta page lies where a database with another page size has its second one."""
+    for before in range(9):
+        with tarfile.open(fileobj=(tar := io.BytesIO()), mode="w", format=tarfile.GNU_FORMAT) as archive:
+            for name, data in [("empty", b"")] * before + [("db", plain)]:
+                member = tarfile.TarInfo(name)
+                member.size = len(data)
+                archive.addfile(member, io.BytesIO(data))
+        yield tar.getvalue()
+    with zipfile.ZipFile(zipped := io.BytesIO(), "w") as archive:
+        archive.writestr("db", plain)
+    yield from (zipped.getvalue(), lzma.compress(plain, preset=0), b"short")
+    # The second one has the length of a database with a digest.
+    yield from (gzip.compress(tar.getvalue(), 1), random.Random(1).randbytes(len(plain)))
+
+
+def test_other_formats(store, tmp_path):
+    file, forms = tmp_path / "file", list(packed_forms(saved(store)))
+    (tmp_path / "archive").mkdir()
+    readers = ["snapshot restore FILE --data-dir=d", "snapshot restore FILE --data-dir=d --skip-hash-check", "hashkv FILE", "history --all --snapshot FILE",
+               "recover a --snapshot FILE", "snapshot changes FILE --archive=archive"]
+    for reader, form in [("snapshot status FILE", form) for form in forms] + [(reader, form) for reader in readers for form in forms[-2:]]:
+        file.write_bytes(form)
+        for path, data in (("file", None), ("/dev/stdin", form)):
+            errors = run(command(store, *reader.replace("FILE", path).split()), data, cwd=tmp_path, status=1).stderr.decode()
+            assert path + ": not an etcd database" in errors and "zstd or gzip; unpack a zip, tar, xz or encrypted file first" in errors
+    assert not (tmp_path / "d").exists()
+
+
+@pytest.mark.parametrize("source", ["yes", "yes | zstd", "yes | gzip"])
+def test_endless_wrong_stream(ctl, source):
     with tmpfs(4) as place:
-        for data in (zstd(bytes(64 << 20)), gzip.compress(bytes(64 << 20), 1)):
+        errors = run(["sh", "-c", source + ' | "$@"', "sh", ctl, "snapshot", "restore", "/dev/stdin", "--data-dir", place + "/d"], status=1).stderr
+        assert b"not an etcd database" in errors and not os.listdir(place)
+
+
+def test_advice_for_a_large_window(store, ctl, tmp_path):
+    plain = saved(store)
+    (tmp_path / "db.zst").write_bytes(packed := zstd(plain, "--long=31"))
+    advised = run([ctl, "hashkv", tmp_path / "db.zst"], status=1).stderr.decode().split("`")[1]
+    run(["sh", "-c", advised + " db.zst"], cwd=tmp_path)
+    assert (tmp_path / "db").read_bytes() == run(["sh", "-c", advised], packed).stdout == plain
+    assert b"could not read the revision" in run(command(store, "snapshot", "save", tmp_path / "db.zst"), status=IO).stderr
+    assert (tmp_path / "db.zst").read_bytes() == packed
+
+
+def test_full_disk(store, ctl):
+    store.fill({b"zeros-%d" % i: bytes(1 << 20) for i in range(16)})
+    plain = saved(store)
+    with tmpfs(4) as place:
+        for data in (zstd(plain), gzip.compress(plain, 1)):
             errors = run([ctl, "snapshot", "restore", "/dev/stdin", "--data-dir", place + "/d"], data, status=IO).stderr
             assert b"No space left" in errors and place.encode() in errors and not os.listdir(place)
-        run(command(store, "snapshot", "save", "--compress", place + "/db"))
+        for _ in range(2):
+            run(command(store, "snapshot", "save", "--compress", place + "/db"), env=dict(os.environ, TMPDIR=place))
         before = open(place + "/db", "rb").read()
-        store.fill({b"more-%d" % i: bytes(1 << 20) for i in range(4)})
+        store.fill({b"more-%d" % i: os.urandom(1 << 20) for i in range(4)})
         assert b"No space left" in run(command(store, "snapshot", "save", "--compress", place + "/db"), status=IO).stderr
         assert os.listdir(place) == ["db"] and open(place + "/db", "rb").read() == before
 
@@ -222,8 +279,9 @@ def test_failed_save_is_never_complete(store, ctl, tmp_path):
             if blobs:
                 zstd(frame, "-d", status=1)
             (tmp_path / "db").write_bytes(plain)
-            run([*save, "--compress", tmp_path / "db"], status=INTERRUPTED)
-            assert (tmp_path / "db").read_bytes() == plain and not (tmp_path / "db.part").exists()
+            for words in ([], ["--compress"]):
+                run([*save, *words, tmp_path / "db"], status=INTERRUPTED)
+                assert (tmp_path / "db").read_bytes() == plain and not (tmp_path / "db.part").exists()
 
 
 @pytest.mark.parametrize("event, status", [("closed pipe", IO), ("signal", -signal.SIGTERM), ("timeout", INTERRUPTED)])
@@ -255,6 +313,9 @@ def test_refused_outputs(store, tmp_path):
 
 
 def test_later_compressed_snapshot_is_kept(store, ctl, program, tmp_path):
+    """The file is long enough that its revision is read in several passes."""
+    store.fill({b"zeros-%d" % i: bytes(1 << 20) for i in range(16)})
+    revision = store.client.put(b"last", b"").header.revision
     store.run("snapshot", "save", "--compress", tmp_path / "db")
     later = (tmp_path / "db").read_bytes()
     with Node(program) as empty:
@@ -262,10 +323,12 @@ def test_later_compressed_snapshot_is_kept(store, ctl, program, tmp_path):
             (tmp_path / "db").write_bytes(later)
             Store(ctl, empty).run("snapshot", "save", *words, tmp_path / "db")
             (kept,) = tmp_path.glob("db.revision-*")
-            assert kept.read_bytes() == later
+            assert kept.name == "db.revision-%d" % revision and kept.read_bytes() == later
             kept.unlink()
-    (tmp_path / "db").write_bytes(later[:-1])
-    store.run("snapshot", "save", "--compress", tmp_path / "db")
+    for broken in (later[:-1], later[:len(later) // 2], zstd(later, "-d")[:-9000], b"", b"text"):
+        (tmp_path / "db").write_bytes(broken)
+        store.run("snapshot", "save", "--compress", tmp_path / "db")
+        assert not list(tmp_path.glob("db.*"))
 
 
 def test_recover_tells_pipes_apart(ctl, node):

@@ -573,3 +573,13 @@ def test_log_elsewhere(place: Place) -> None:
     target = place.path("d")
     done = place.restore("--data-dir", target + "/", "--wal-dir", target + "/wal")
     check(done.returncode == 0 and os.listdir(target + "/wal") != [], "the usual place by another name: " + done.stderr)
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_file_of_etcd_is_kept(place: Place) -> None:
+    """Its pages lie in any order, and a save finds its revision also if it is compressed."""
+    revision = told(place.ctl, "snapshot", "status", place.file).split(", ")[1]
+    with Node(place.server) as empty:
+        for file in place.file, shutil.copy(os.path.join(KEPT, place.name + ".db.gz"), place.folder):
+            told(place.ctl, "--endpoints", empty.endpoint, "snapshot", "save", file)
+            check(os.path.exists("%s.revision-%s" % (file, revision)), "%s" % os.listdir(place.folder))

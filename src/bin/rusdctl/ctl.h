@@ -449,7 +449,8 @@ extern pid_t data_find_server(const char *directory);
 extern const char *data_owning_db(const char *path);
 /* Writes a snapshot of a stopped rusd member to a file.  Ends the program on failure. */
 extern void data_export(const char *directory, int file);
-extern void data_export_to(const char *directory, void (*take)(Bytes data));
+/* `output` is the file that `take` writes, or -1. */
+extern void data_export_to(const char *directory, void (*take)(Bytes data), int output);
 
 /* Opens the file, and checks its digest if it has one.  Ends the program if anything is wrong. */
 extern void dbfile_open(BoltFile *file, const char *path);
@@ -467,10 +468,10 @@ extern Flag snapshot_save_flags[];
 extern int snapshot_fetch(Client *client, const char *path, int64_t deadline, CtlError *why);
 
 /*
- * Creates PATH.part and returns its descriptor.  It is removed at exit, unless snapshot_finish() has
+ * Creates PATH.part for snapshot_stream_write().  It is removed at exit, unless snapshot_finish() has
  * verified and renamed it.  Both end the program on failure.
  */
-extern int snapshot_begin(const char *path);
+extern void snapshot_begin(const char *path);
 extern void snapshot_finish(const char *path, bool may_replace);
 /* Removes PATH.part now.  Async-signal-safe. */
 extern void snapshot_discard(void);

@@ -144,7 +144,8 @@ decompress(Decompress *job)
 						decoder.error);
 	else if (status == RUSD_NO_MEMORY)
 		(void) snprintf(job->message, sizeof(job->message),
-						"could not decompress (%s): pipe it through %s -d", decoder.error, name);
+						"could not decompress (%s): unpack it first with `%s`", decoder.error,
+						kind == COMPRESSION_ZSTD ? "zstd -d --long=31" : "gzip -d");
 	else if (status == RUSD_OK && kind != COMPRESSION_NONE && !decoder.is_between_frames)
 	{
 		(void) snprintf(job->message, sizeof(job->message), "the %s stream is truncated", name);

@@ -253,7 +253,7 @@ data_owning_db(const char *path)
 
 /* A child process exports, because it gives up root, which the caller needs for its own files. */
 static pid_t
-export_start(const char *directory, int file, int reading_end)
+export_start(const char *directory, int file, int reading_end, int output)
 {
 	pid_t child;
 
@@ -273,6 +273,8 @@ export_start(const char *directory, int file, int reading_end)
 		if (reading_end >= 0)
 		{
 			close(reading_end);
+			/* At the exit, this would end the parent's upload to a mounted bucket. */
+			close(output);
 			(void) signal(SIGPIPE, SIG_DFL);
 		}
 		offline_begin_member("export", "warn", directory, NULL);
@@ -297,11 +299,11 @@ export_wait(pid_t child)
 void
 data_export(const char *directory, int file)
 {
-	export_wait(export_start(directory, file, -1));
+	export_wait(export_start(directory, file, -1, -1));
 }
 
 void
-data_export_to(const char *directory, void (*take)(Bytes data))
+data_export_to(const char *directory, void (*take)(Bytes data), int output)
 {
 	uint8_t buffer[64 * 1024];
 	ssize_t length;
@@ -310,7 +312,7 @@ data_export_to(const char *directory, void (*take)(Bytes data))
 
 	if (pipe(ends) != 0)
 		ctl_fail(EXIT_ERROR, "could not start the export: %s", strerror(errno));
-	child = export_start(directory, ends[1], ends[0]);
+	child = export_start(directory, ends[1], ends[0], output);
 	close(ends[1]);
 	while ((length = read(ends[0], buffer, sizeof(buffer))) != 0)
 		if (length > 0)

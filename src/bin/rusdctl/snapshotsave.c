@@ -2,6 +2,8 @@
  * snapshotsave.c
  *	  Saves the snapshot of a server or a stopped member.
  *
+ * The destination may be a mounted bucket, so a save only appends to a new file, syncs and renames it.
+ *
  * src/bin/rusdctl/snapshotsave.c
  */
 #include "rusd_fe.h"
@@ -15,9 +17,7 @@
 #include "base/port/filelock.h"
 #include "base/utils/progress.h"
 #include "ctl.h"
-#include "etcdformat/bolt/schema.h"
 #include "snapshotstream.h"
-#include "storage/store/skip.h"
 
 /* The file that is being saved.  It gets its final name only when it is complete and synced. */
 typedef struct Save
@@ -47,7 +47,7 @@ fail_writing(const char *path)
 	ctl_fail(EXIT_IO, "%s: %s", path, strerror(errno));
 }
 
-int
+void
 snapshot_begin(const char *path)
 {
 	static const char descriptors[] = "/proc/self/fd/";
@@ -88,12 +88,14 @@ snapshot_begin(const char *path)
 	 * read.  On a volume of SMB the file may belong to somebody else, and its mode is that of the
 	 * volume.
 	 */
-	if (ftruncate(save.fd, 0) != 0 || (fchmod(save.fd, 0600) != 0 && errno != EPERM))
+	if ((!is_new || ours.st_size > 0) &&
+		(ftruncate(save.fd, 0) != 0 ||
+		 (fchmod(save.fd, 0600) != 0 && errno != EPERM && errno != ENOTSUP && errno != ENOSYS)))
 		fail_writing(part);
 	save.part = part;
 	(void) atexit(snapshot_discard);
 	(void) at_quick_exit(snapshot_discard);
-	return save.fd;
+	snapshot_stream_begin(save.fd, part, compresses);
 }
 
 /*
@@ -101,19 +103,14 @@ snapshot_begin(const char *path)
  * So a file with a higher revision, or from before the last recovery's skip, is renamed instead.
  */
 static void
-keep_later_snapshot(const char *path, const char *folder, uint64_t revision, uint64_t floor)
+keep_later_snapshot(const char *path)
 {
-	const char *earlier = snapshot_try_unpack(path, folder);
-	uint64_t later = 0;
+	SkipRecord skip;
+	uint64_t later = snapshot_peek(path, &skip);
+	uint64_t revision = later != 0 ? snapshot_peek(save.part, &skip) : 0;
+	uint64_t floor = (uint64_t) skip.floor;
 	const char *kept;
-	BoltFile file;
 
-	if (earlier != NULL && bolt_open(&file, earlier) == RUSD_OK)
-	{
-		later = schema_newest_revision(&file);
-		bolt_close(&file);
-	}
-	snapshot_drop_copy();
 	if (later == 0 || (later >= floor && later <= revision))
 		return;
 	kept = ctl_printf("%s.revision-%" PRIu64, path, later);
@@ -127,56 +124,30 @@ keep_later_snapshot(const char *path, const char *folder, uint64_t revision, uin
 				   revision, path, later, later < floor ? ", from before a recovery" : "", kept);
 }
 
-static uint64_t
-watch_floor_of(BoltFile *file)
-{
-	SkipRecord record = {0};
-	Bytes value;
-
-	if (bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value) == RUSD_OK &&
-		value.length == sizeof(record))
-		memcpy(&record, value.data, sizeof(record));
-	return (uint64_t) record.floor;
-}
-
 void
 snapshot_finish(const char *path, bool may_replace)
 {
 	char *folder = dirname(ctl_printf("%s", path));
-	BoltFile file;
-	uint64_t revision, floor;
 	int directory;
 
-	if (fsync(save.fd) != 0)
+	save.database_bytes = snapshot_stream_end();
+	/* A mounted bucket finishes its upload in close().  The original descriptor keeps the lock. */
+	if (fsync(save.fd) != 0 || close(dup(save.fd)) != 0)
 		fail_writing(save.part);
-	/* A stream that was cut off may end without an error.  Only the digest proves that all is there. */
-	dbfile_open(&file, compresses ? snapshot_unpack(save.part, folder) : save.part);
-	if (file.digest == NULL)
-		ctl_fail(EXIT_INTERRUPTED, "sha256 checksum not found [bytes: %" PRIu64 "]", save.size);
-	revision = schema_newest_revision(&file);
-	floor = watch_floor_of(&file);
-	save.database_bytes = file.meta.end * file.meta.page_size;
-	bolt_close(&file);
-	snapshot_drop_copy();
 	if (!may_replace && access(path, F_OK) == 0)
 		ctl_fail(EXIT_ERROR, "%s: the file already exists", path);
-	keep_later_snapshot(path, folder, revision, floor);
+	keep_later_snapshot(path);
 	if (rename(save.part, path) != 0)
 		fail_writing(path);
 	save.part = NULL;
-	close(save.fd);
 	directory = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	/* EINVAL: this file system cannot sync a directory. */
-	if (directory < 0 || (fsync(directory) != 0 && errno != EINVAL))
+	/* A directory cannot be synced if it is write-only, or its file system has no such call. */
+	if ((directory < 0 || fsync(directory) != 0) && errno != EACCES && errno != EINVAL &&
+		errno != ENOTSUP)
 		fail_writing(folder);
 	close(directory);
-}
-
-static void
-write_part(Bytes data)
-{
-	if (!write_whole(save.fd, data))
-		fail_writing(save.part);
+	if (close(save.fd) != 0)
+		fail_writing(path);
 }
 
 static void
@@ -244,8 +215,8 @@ snapshot_fetch(Client *client, const char *path, int64_t deadline, CtlError *why
 	/* Otherwise a signal could end the program and leave an unfinished file. */
 	(void) interrupt_fd();
 	save = (Save){.part = NULL};
-	(void) snapshot_begin(path);
-	status = snapshot_receive(client, write_part, deadline, why);
+	snapshot_begin(path);
+	status = snapshot_receive(client, snapshot_stream_write, deadline, why);
 	if (status == 0)
 	{
 		snapshot_finish(path, true);
@@ -331,31 +302,26 @@ run_snapshot_save(int argc, char **argv)
 {
 	/* There is no limit unless the option is given. */
 	int64_t deadline = is_given("command-timeout") ? client_now() + ctl.command_timeout : INT64_MAX;
-	bool is_stream = to_stdout || compresses;
 	CtlError why = {0};
 	Client *client;
-	int file, status = 0;
+	int status = 0;
 
 	if (to_stdout)
 		check_stdout(argc);
 	else if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
 	client = from_data_dir == NULL ? connect_to_only_endpoint() : NULL;
-	file = to_stdout ? STDOUT_FILENO : snapshot_begin(argv[0]);
-	if (is_stream)
-		snapshot_stream_begin(file, to_stdout ? "standard output" : save.part, compresses);
-	if (client != NULL)
-		status = snapshot_receive(client, is_stream ? snapshot_stream_write : write_part, deadline,
-								  &why);
-	else if (is_stream)
-		data_export_to(from_data_dir, snapshot_stream_write);
+	if (to_stdout)
+		snapshot_stream_begin(STDOUT_FILENO, "standard output", compresses);
 	else
-		data_export(from_data_dir, file);
+		snapshot_begin(argv[0]);
+	if (client == NULL)
+		data_export_to(from_data_dir, snapshot_stream_write, to_stdout ? -1 : save.fd);
+	else
+		status = snapshot_receive(client, snapshot_stream_write, deadline, &why);
 	client_close(client);
 	if (status != 0)
 		ctl_fail(status, "%s", why.text);
-	if (is_stream)
-		snapshot_stream_end();
 	if (save.unconfirmed_revision != 0)
 		ctl_complain("Warning: the member has lost its quorum, so the snapshot may lack "
 					 "acknowledged writes after revision %" PRId64,
@@ -365,9 +331,10 @@ run_snapshot_save(int argc, char **argv)
 		snapshot_finish(argv[0], true);
 		return report_saved(argv[0]);
 	}
+	(void) snapshot_stream_end();
 	alarm(0);
 	/* EINVAL: it is a pipe. */
-	if (fsync(file) != 0 && errno != EINVAL && errno != EROFS)
+	if (fsync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS)
 		fail_writing("standard output");
 	return 0;
 }

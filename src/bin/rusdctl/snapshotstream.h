@@ -7,6 +7,8 @@
 #ifndef RUSDCTL_SNAPSHOTSTREAM_H
 #define RUSDCTL_SNAPSHOTSTREAM_H
 
+#include "storage/store/skip.h"
+
 /* Returns false with errno. */
 extern bool write_whole(int file, Bytes data);
 
@@ -19,17 +21,18 @@ extern bool snapshot_is_pipe(const char *path);
  * failure.
  */
 extern const char *snapshot_unpack(const char *path, const char *scratch);
-/* Like snapshot_unpack(), but returns NULL if the stream is truncated or corrupt. */
-extern const char *snapshot_try_unpack(const char *path, const char *scratch);
-/* Frees the disk space of the copy. */
-extern void snapshot_drop_copy(void);
 /* Returns the user's name for a result of snapshot_unpack(), and any other path as it is. */
 extern const char *snapshot_name(const char *path);
+/*
+ * Gets the revision and last skip of a file, which it neither maps nor copies.  Returns 0 if the file
+ * is absent, another user's, truncated or no snapshot.  Ends the program on other errors.
+ */
+extern uint64_t snapshot_peek(const char *path, SkipRecord *skip);
 
 /* These write one snapshot to `file`, which errors call `name`.  They end the program on failure. */
 extern void snapshot_stream_begin(int file, const char *name, bool compresses);
 extern void snapshot_stream_write(Bytes data);
-/* Verifies the digest, and only then writes the end of the snapshot [ctl-16]. */
-extern void snapshot_stream_end(void);
+/* Verifies the digest, and only then writes the end of the snapshot [ctl-16].  Returns the size of the database. */
+extern uint64_t snapshot_stream_end(void);
 
 #endif /* RUSDCTL_SNAPSHOTSTREAM_H */

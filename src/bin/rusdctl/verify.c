@@ -16,6 +16,7 @@
 #include "backup/verify/verify.h"
 #include "ctl.h"
 #include "remotearchive.h"
+#include "snapshotstream.h"
 
 /* The server log would repeat the findings, with advice that is meant for a running member. */
 #define QUIET_LOG_LEVEL "panic"
@@ -275,6 +276,14 @@ discard_output_on_crash(void)
 	}
 }
 
+static ssize_t
+write_output(void *cookie, const char *data, size_t length)
+{
+	(void) cookie;
+	snapshot_stream_write((Bytes){(const uint8_t *) data, length});
+	return (ssize_t) length;
+}
+
 static FILE *
 begin_output(const char *path)
 {
@@ -287,7 +296,8 @@ begin_output(const char *path)
 	for (size_t i = 0; i < lengthof(signals); i++)
 		if (signal(signals[i], on_interrupt) == SIG_IGN && signals[i] == SIGHUP)
 			(void) signal(SIGHUP, SIG_IGN);
-	file = fdopen(snapshot_begin(path), "w");
+	snapshot_begin(path);
+	file = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_output});
 	if (file == NULL)
 		ctl_fail(EXIT_IO, "%s: %s", path, strerror(errno));
 	return file;

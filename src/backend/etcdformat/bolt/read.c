@@ -87,15 +87,15 @@ search_second(Bytes bytes, BoltMeta *meta)
 	{
 		MetaState state = read_meta(bytes, size, meta);
 
-		if (state == META_GOOD && meta->page_size != size)
-			state = META_DAMAGED;
-		best = Max(best, state);
+		/* A tar file may have another meta page of its database at this offset. */
+		if (state != META_GOOD || (meta->page_size == size && bytes.data[size] == 1))
+			best = Max(best, state);
 	}
 	return best;
 }
 
-static Status
-choose_meta(BoltFile *file)
+Status
+bolt_choose_meta(BoltFile *file)
 {
 	BoltMeta second;
 	MetaState state = read_meta(file->bytes, 0, &file->meta);
@@ -131,7 +131,7 @@ find_digest(BoltFile *file, Bytes bytes)
 Status
 bolt_examine(BoltFile *file)
 {
-	Status status = choose_meta(file);
+	Status status = bolt_choose_meta(file);
 
 	if (status == RUSD_OK && file->meta.end > file->bytes.length / file->meta.page_size)
 		return bolt_read_damaged(
@@ -177,7 +177,8 @@ map(BoltFile *file, int descriptor)
 		return bolt_read_damaged(file, "not a regular file");
 	if (about.st_size == 0)
 		return bolt_read_damaged(file, "file is empty");
-	mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_SHARED, descriptor, 0);
+	/* FUSE refuses MAP_SHARED for a file with direct I/O. */
+	mapping = mmap(NULL, (size_t) about.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0);
 	if (mapping == MAP_FAILED)
 		return bolt_read_unreadable(file);
 	bolt_attach(file, mapping, (size_t) about.st_size, NULL);

@@ -51,6 +51,8 @@ extern void bolt_close(BoltFile *file);
  */
 extern Status bolt_map(BoltFile *file, const char *path);
 extern Status bolt_examine(BoltFile *file);
+/* The part of bolt_examine() that needs only the first two pages in file->bytes. */
+extern Status bolt_choose_meta(BoltFile *file);
 /* Like bolt_map(), and takes over the mapping.  Load the meta pages before bolt_examine(). */
 extern void bolt_attach(BoltFile *file, void *mapping, size_t bytes, BoltPager *pager);
 /* Like bolt_open(), for bytes that are in memory already. */

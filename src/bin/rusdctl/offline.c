@@ -496,36 +496,27 @@ read_held_rusd(const char *folder, Held *held)
 	return error != NULL ? error : wal_error;
 }
 
-static void
-look_at_etcd(Held *held)
+static Held
+read_held(bool is_etcd)
 {
-	const char *error = read_held_etcd(data_dir, wal_dir, held);
+	Held held;
+	const char *error = is_etcd ? read_held_etcd(data_dir, wal_dir, &held)
+								: read_held_rusd(data_facts(data_dir)->data->path, &held);
 
 	if (error != NULL)
 		ctl_fail(EXIT_ERROR, "%s", error);
-}
-
-static void
-look_at_rusd(Held *held)
-{
-	const char *error = read_held_rusd(data_facts(data_dir)->data->path, held);
-
-	if (error != NULL)
-		ctl_fail(EXIT_ERROR, "%s", error);
+	return held;
 }
 
 int
 run_inspect(int argc, char **argv)
 {
-	Held held = {.version = ""};
+	Held held;
 
 	(void) argv;
 	if (argc != 0 || data_dir == NULL)
 		ctl_fail(EXIT_BAD_ARGS, "inspect needs --data-dir, and no arguments");
-	if (data_is_etcd(data_dir))
-		look_at_etcd(&held);
-	else
-		look_at_rusd(&held);
+	held = read_held(data_is_etcd(data_dir));
 	print_labeled(
 		(const Field[]){
 			{"PROGRAM", "Program", "program", FIELD_TEXT, .text = held.program},
@@ -703,7 +694,7 @@ may_have_writes(void)
 	if (!member_has(VERSION_FILE_NAME) || !member_has(CONTROL_FILE))
 		return true;
 	data_check_stopped(data_dir);
-	look_at_rusd(&held);
+	held = read_held(false);
 	/* The conversion leaves no entry in the WAL, and none of a later term. */
 	return held.last > held.applied || held.applied_term > BOOTSTRAP_TERM ||
 		   member_has(OLDDATA_PREFIX "member");

@@ -33,10 +33,10 @@ hash_table_buckets(HashTable *table, uint32_t size)
 
 	if (size == HASH_BUCKETS_INLINE)
 		return memset(table->inline_buckets, 0, sizeof(table->inline_buckets));
-	if (!table->budget->take(table->budget, size * sizeof(HashNode *)))
+	if (table->budget != NULL && !table->budget->take(table->budget, size * sizeof(HashNode *)))
 		return NULL;
 	buckets = calloc(size, sizeof(HashNode *));
-	if (buckets == NULL)
+	if (buckets == NULL && table->budget != NULL)
 		table->budget->give(table->budget, size * sizeof(HashNode *));
 	return buckets;
 }
@@ -62,7 +62,8 @@ hash_table_resize(HashTable *table, uint32_t size)
 	if (old == table->inline_buckets)
 		return;
 	free(old);
-	table->budget->give(table->budget, old_size * sizeof(HashNode *));
+	if (table->budget != NULL)
+		table->budget->give(table->budget, old_size * sizeof(HashNode *));
 }
 
 void

@@ -21,7 +21,7 @@ typedef struct HashNode
 /* Must not be copied.  An empty table holds no memory, so it needs no destructor. */
 typedef struct HashTable
 {
-	MemoryBudget *budget;
+	MemoryBudget *budget; /* NULL: unlimited */
 	HashNode **buckets;
 	uint32_t size; /* of `buckets`; a power of two */
 	uint32_t count;

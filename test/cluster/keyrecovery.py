@@ -286,11 +286,11 @@ def test_timeout(store, fate):
     assert [kv.version for kv in store.client.range(b"jobs/", b"jobs0").kvs] == [1] * (9 - (fate == "consumed"))
 
 
-@pytest.mark.parametrize("code", ["UNAVAILABLE", "FAILED_PRECONDITION"], ids=["election", "learner"])
-def test_reads_fail_repeatedly(store, code):
+@pytest.mark.parametrize("error", [("UNAVAILABLE",), ("FAILED_PRECONDITION", "etcdserver: rpc not supported for learner")], ids=["election", "learner"])
+def test_reads_fail_repeatedly(store, error):
     def fail(number, forward):
         if number % 4:
-            raise Injected(code)
+            raise Injected(*error)
         return forward()
     with Interceptor(store.client, Range=fail) as proxy:
         store.recover(*store.lose(), "--apply", via=proxy.endpoint)

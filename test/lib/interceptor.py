@@ -20,14 +20,14 @@ Hook = Callable[[int, Callable[[], Any]], Any]
 class Injected(grpc.RpcError):
     """A hook raises this to fail a call."""
 
-    def __init__(self, name: str) -> None:
-        self.name = name
+    def __init__(self, name: str, text: str = "injected failure") -> None:
+        self.name, self.text = name, text
 
     def code(self) -> grpc.StatusCode:
         return grpc.StatusCode[self.name]
 
     def details(self) -> str:
-        return "injected failure"
+        return self.text
 
 
 class Passthrough(grpc.GenericRpcHandler):

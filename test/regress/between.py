@@ -25,7 +25,7 @@ pytestmark = pytest.mark.quick
 
 DATA, HEADERS, RST_STREAM, SETTINGS = 0, 1, 3, 4                            # frames of HTTP/2
 END_HEADERS_AND_STREAM = 5
-CANCEL, REFUSED_STREAM, ENHANCE_YOUR_CALM = 8, 7, 11
+INTERNAL_ERROR, CANCEL, REFUSED_STREAM, ENHANCE_YOUR_CALM = 2, 8, 7, 11
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 Result = tuple[int, str, str]
@@ -122,6 +122,19 @@ def test_another_serves(ctl: str, server: str) -> None:
         check(run(ctl, node.endpoint, "put", "a", "1")[0] == 0, "put")
         got = run(ctl, proxy.endpoint + "," + node.endpoint, "get", "a")
         check(got == (0, "a\n1\n", ""), str(got))
+
+
+@pytest.mark.parametrize("answer", [status(503), reset(CANCEL), reset(INTERNAL_ERROR)], ids=["unavailable", "canceled", "internal"])
+def test_only_reads_fail_over(ctl: str, node: Node, answer: Callable[[int], bytes]) -> None:
+    """A write whose outcome is open is not sent again [ctl-1]."""
+    assert run(ctl, node.endpoint, "put", "a", "1")[0] == 0
+    with Proxy(answer) as proxy:
+        def through(*words: str) -> Result:
+            return run(ctl, proxy.endpoint + "," + node.endpoint, *words, "--dial-timeout=%ds" % PATIENCE, "--command-timeout=%ds" % PATIENCE)
+
+        assert through("put", "a", "2")[0] == through("del", "a")[0] == 1
+        assert through("get", "a") == (0, "a\n1\n", "")
+        assert through("history", "a")[0] == 0
 
 
 # ---- time ----

@@ -142,8 +142,7 @@ call_batch(Client *client, const RpcMethod *method, Call *const *calls, size_t c
 		CtlError *error = &calls[i]->error;
 
 		calls[i]->reply = receive_reply(rpcs[i], method, error);
-		if (calls[i]->reply == NULL &&
-			(error->code == RPC_UNAVAILABLE || error->status == RUSD_DEADLINE_EXCEEDED))
+		if (calls[i]->reply == NULL && error->is_transient)
 		{
 			*outage = *error;
 			is_up = false;
@@ -211,7 +210,7 @@ ctl_await(const char *endpoint, CtlError *error)
 		Client *client =
 			ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), error);
 
-		if (client != NULL || !error->is_absent || client_now() + ROUND_NS >= end)
+		if (client != NULL || !error->is_transient || client_now() + ROUND_NS >= end)
 			return client;
 		ctl_pause();
 	}
@@ -255,10 +254,10 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *
 	char *text;
 	Client *client;
 	const char *who = NULL;
-	bool is_absent, is_strange;
+	bool is_transient, is_strange;
 
 	ctl_know_password(access);
-	client = client_open(endpoint, &access->connect, timeout_ns, &is_absent, &is_strange, &text);
+	client = client_open(endpoint, &access->connect, timeout_ns, &is_transient, &is_strange, &text);
 	if (ctl.debug)
 		fprintf(stderr, "debug: %s: %s\n", endpoint, client != NULL ? "connected" : text);
 	if (client == NULL)
@@ -269,7 +268,7 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *
 			.text = who != NULL ? who : ctl_printf("%s", text != NULL ? text : "out of memory"),
 			.code = RPC_UNAVAILABLE,
 			.exit_status = EXIT_BAD_CONNECTION,
-			.is_absent = is_absent && who == NULL};
+			.is_transient = is_transient && who == NULL};
 		free(text);
 		return NULL;
 	}
@@ -279,7 +278,6 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *
 	if (access->jwt_token != NULL || access->user == NULL || authenticate(client, access, error))
 		return client;
 	error->exit_status = EXIT_BAD_CONNECTION;
-	error->is_absent = error->code == RPC_UNAVAILABLE; /* it may work once there is a leader */
 	client_close(client);
 	return NULL;
 }
@@ -304,7 +302,7 @@ next_client(size_t *endpoint, int64_t deadline, bool *again, CtlError *error)
 
 		if (client != NULL)
 			return client;
-		*again |= why.is_absent;
+		*again |= why.is_transient;
 		ctl_error_append(error, &why);
 	}
 	return NULL;
@@ -346,8 +344,10 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *
 			 * an error, so it must not be repeated (CLIENT-1, CLIENT-2).  But a learner that refuses a
 			 * call has carried out nothing (CLIENT-3).
 			 */
-			if ((error->code != RPC_UNAVAILABLE || !method->repeatable) &&
-				(ctl.endpoint_count == 1 || error->status != RUSD_NOT_SUPPORTED_FOR_LEARNER))
+			if (error->status == RUSD_NOT_SUPPORTED_FOR_LEARNER
+					? ctl.endpoint_count == 1
+					: !error->is_transient || !method->repeatable ||
+						  error->status == RUSD_DEADLINE_EXCEEDED)
 				return NULL;
 			again = true;
 			client_close(default_client);

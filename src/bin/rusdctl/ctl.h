@@ -267,7 +267,7 @@ typedef struct CtlError
 	Status status;     /* see server_status() */
 	int exit_status;   /* for a command that ends with this error */
 	bool is_etcd;      /* one of etcd's named errors, whose codes say little */
-	bool is_absent;    /* could not connect or log in, but a later attempt may work */
+	bool is_transient; /* another endpoint or a later attempt may work [ctl-1] */
 	bool is_tls_alert; /* only from http_get(): the server has refused the handshake */
 } CtlError;
 

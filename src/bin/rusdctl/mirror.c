@@ -100,7 +100,8 @@ connect_destination(void)
 		CtlError why;
 
 		dest.client = ctl_open_as(&dest.access, dest.endpoint, ctl.dial_timeout, &why);
-		if (dest.client == NULL && (!why.is_absent || (dest.told == 0 && client_now() >= deadline)))
+		if (dest.client == NULL &&
+			(!why.is_transient || (dest.told == 0 && client_now() >= deadline)))
 			mirror_fail(EXIT_BAD_CONNECTION, why.text);
 		if (dest.client == NULL && dest.told > 0 && !is_told)
 		{

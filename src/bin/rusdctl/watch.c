@@ -147,7 +147,7 @@ watch_connect_next(void)
 	all.tried++;
 	all.client = ctl_open(ctl.endpoints[all.endpoint], &why);
 	all.endpoint = (all.endpoint + 1) % ctl.endpoint_count;
-	all.may_serve |= all.client != NULL || why.is_absent;
+	all.may_serve |= all.client != NULL || why.is_transient;
 	if (all.client == NULL)
 		snprintf(all.why_not, sizeof(all.why_not), "%s", why.text);
 	ctl_release(mark);
@@ -201,12 +201,11 @@ static bool
 goes_on_elsewhere(int code, const char *why)
 {
 	const void *mark = ctl_mark();
+	CtlError error = ctl_rpc_error(code, why);
 
-	/* We never cancel this stream, so RPC_CANCELLED may come from a proxy. */
-	if (code != RPC_OK && code != RPC_UNAVAILABLE && code != RPC_INTERNAL &&
-		code != RPC_CANCELLED && !wants_new_token(server_status(why)))
+	if (!error.is_transient && !wants_new_token(error.status))
 		return false;
-	snprintf(all.why_not, sizeof(all.why_not), "%s", ctl_rpc_error(code, why).text);
+	snprintf(all.why_not, sizeof(all.why_not), "%s", error.text);
 	ctl_release(mark);
 	watcher_disconnect();
 	ctl_pause();

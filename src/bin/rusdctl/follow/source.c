@@ -165,7 +165,7 @@ source_connect(const char *endpoint, bool *may_retry)
 	Check(source.client == NULL && source.watch == NULL);
 	source.endpoint = endpoint;
 	source.client = source_open(endpoint, &why);
-	*may_retry |= source.client != NULL || why.is_absent;
+	*may_retry |= source.client != NULL || why.is_transient;
 	if (source.client == NULL)
 		source_drop(why);
 	else

@@ -109,14 +109,6 @@ deadline_in(int64_t timeouts)
 	return client_now() + timeouts * Min(Max(ctl.command_timeout, 0), 86400 * NS_PER_S);
 }
 
-/* etcd reports overload as Unknown, and a learner responds with FailedPrecondition. */
-static bool
-may_succeed_elsewhere(int code)
-{
-	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED || code == RPC_UNKNOWN ||
-		   code == RPC_CANCELLED || code == RPC_INTERNAL || code == RPC_FAILED_PRECONDITION;
-}
-
 /* Tries the endpoints in turn, and stays with the one that responds.  Returns the gRPC status. */
 static int
 live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, int64_t deadline,
@@ -138,13 +130,13 @@ live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, 
 			if (*reply != NULL)
 				return RPC_OK;
 			(void) live_fail(live, EXIT_ERROR, "%s", error.text);
-			if (!may_succeed_elsewhere(error.code))
+			if (!error.is_transient)
 				return error.code;
 			may_recover = has_called = true;
 		}
 		else if (!has_called)
 			(void) live_fail(live, EXIT_BAD_CONNECTION, "%s", error.text);
-		may_recover |= error.is_absent;
+		may_recover |= error.is_transient;
 		live_move_on(live);
 		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
 			return RPC_UNAVAILABLE;
@@ -699,11 +691,11 @@ scan_watch(Scan *scan)
 		}
 		else if (rpc_ended(stream, &code, &why))
 		{
-			(void) live_fail(live, EXIT_INTERRUPTED, "%s", ctl_rpc_error(code, why).text);
-			step = code == RPC_OK || may_succeed_elsewhere(code) ||
-						   ctl_is_old_token(client, server_status(why))
-					   ? SCAN_RECONNECTS
-					   : SCAN_FAILED;
+			CtlError error = ctl_rpc_error(code, why);
+
+			(void) live_fail(live, EXIT_INTERRUPTED, "%s", error.text);
+			step = error.is_transient || ctl_is_old_token(client, error.status) ? SCAN_RECONNECTS
+																				: SCAN_FAILED;
 		}
 		else if (client_now() >= scan->deadline)
 			step = SCAN_RECONNECTS;

@@ -55,14 +55,6 @@ cluster_forget_connection(void)
 	cluster.client = NULL;
 }
 
-/* etcd reports overload and dropped proposals as Unknown.  A reset stream gives the last two. */
-static bool
-is_transient(int code)
-{
-	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED || code == RPC_UNKNOWN ||
-		   code == RPC_CANCELLED || code == RPC_INTERNAL;
-}
-
 /* All requests are linearizable, so only a restored cluster can report a lower revision. */
 static bool
 is_same_cluster(const Etcdserverpb__ResponseHeader *header, const char **error)
@@ -111,14 +103,13 @@ read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const c
 				return is_same_cluster(reply->header, error) ? reply : NULL;
 			*error = why.text;
 			cluster_disconnect();
-			/* A learner responds with FailedPrecondition. */
-			if (!is_transient(*code) && *code != RPC_FAILED_PRECONDITION)
+			if (!why.is_transient)
 				return NULL;
 			may_recover = true;
 		}
 		else if (*code == RPC_OK)
 			*error = why.text;
-		may_recover |= why.is_absent;
+		may_recover |= why.is_transient;
 		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
 			return NULL;
 		ctl_pause();
@@ -340,7 +331,8 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	}
 	response = ctl_try(cluster.client, &txn_method, &request.base, &why);
 	*error = why.text;
-	if (response == NULL && is_transient(why.code))
+	/* Unknown may be a dropped proposal, or an applied write whose response was lost. */
+	if (response == NULL && (why.is_transient || why.code == RPC_UNKNOWN))
 	{
 		cluster_disconnect();
 		return WRITE_UNCERTAIN;

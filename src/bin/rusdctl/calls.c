@@ -22,7 +22,8 @@
 #define SERIAL_BATCH_CALLS 8
 
 /* The connection of ctl_attempt(). */
-static Client *default_client;
+static Failover shared = {.is_impatient = true};
+
 void
 ctl_pause(void)
 {
@@ -194,37 +195,8 @@ void
 ctl_prefetch(const RpcMethod *method, Call *calls, size_t count)
 {
 	Assert(method->repeatable);
-	if (default_client != NULL)
-		ctl_try_all(default_client, method, calls, count);
-}
-
-Client *
-ctl_await(const char *endpoint, CtlError *error)
-{
-	static _Atomic int64_t end;
-
-	if (end == 0)
-		end = client_now() + ctl.command_timeout;
-	for (;;)
-	{
-		Client *client =
-			ctl_open_as(&ctl.access, endpoint, Min(ctl.dial_timeout, ctl.command_timeout), error);
-
-		if (client != NULL || !error->is_transient || client_now() + ROUND_NS >= end)
-			return client;
-		ctl_pause();
-	}
-}
-
-void *
-ctl_ask(const char *endpoint, const RpcMethod *method, const ProtobufCMessage *request,
-		CtlError *error)
-{
-	Client *client = ctl_await(endpoint, error);
-	void *reply = client != NULL ? ctl_try(client, method, request, error) : NULL;
-
-	client_close(client);
-	return reply;
+	if (shared.client != NULL)
+		ctl_try_all(shared.client, method, calls, count);
 }
 
 void
@@ -282,81 +254,145 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *
 	return NULL;
 }
 
-/*
- * Connects to the next endpoint that works.  Returns NULL if all remaining endpoints have failed.
- * They share the time until the deadline, so that a silent one leaves some to those behind it.  None
- * gets less than its part of the whole time, because a login, or somebody who types a password, may
- * have taken the rest.
- * Sets *again to true if an endpoint has failed, but a later attempt to connect to it may work.
- */
-static Client *
-next_client(size_t *endpoint, int64_t deadline, bool *again, CtlError *error)
-{
-	while (*endpoint < ctl.endpoint_count)
-	{
-		int64_t share = Max((deadline - client_now()) / (int64_t) (ctl.endpoint_count - *endpoint),
-							ctl.command_timeout / (int64_t) ctl.endpoint_count);
-		CtlError why;
-		Client *client = ctl_open_as(&ctl.access, ctl.endpoints[(*endpoint)++],
-									 Min(ctl.dial_timeout, share), &why);
+/* ---- failover ---- */
 
-		if (client != NULL)
-			return client;
-		*again |= why.is_transient;
-		ctl_error_append(error, &why);
+void
+failover_reset(Failover *f)
+{
+	f->failures = f->rounds = 0;
+}
+
+void
+failover_drop(Failover *f, const CtlError *why)
+{
+	bool is_first = f->failures++ == 0;
+	/* An endpoint that has accepted a connection may serve later. */
+	bool is_transient = f->client != NULL || why->is_transient;
+
+	if (is_first || f->client != NULL)
+	{
+		f->error = *why;
+		f->has_connected = f->client != NULL;
 	}
+	else if (!f->has_connected)
+		ctl_error_append(&f->error, why);
+	f->error.is_transient |= is_transient;
+	if (f->error.text != f->text)
+		snprintf(f->text, sizeof(f->text), "%s", f->error.text);
+	f->error.text = f->text;
+	client_close(f->client);
+	f->client = NULL;
+	f->current = (f->current + 1) % f->count;
+}
+
+/*
+ * The rest of the round shares the time, so that a silent endpoint leaves some to those behind it.
+ * None gets less than its part of --command-timeout, because a login or a prompt may have taken the
+ * rest.
+ */
+static int64_t
+dial_timeout(const Failover *f, int64_t deadline)
+{
+	int64_t share = Max((deadline - client_now()) / (int64_t) (f->count - f->failures),
+						ctl.command_timeout / (int64_t) f->count);
+
+	return deadline != 0 ? Min(ctl.dial_timeout, share) : ctl.dial_timeout;
+}
+
+Client *
+failover_connect(Failover *f, int64_t deadline)
+{
+	if (f->endpoints == NULL)
+	{
+		f->endpoints = ctl.endpoints;
+		f->count = ctl.endpoint_count;
+	}
+	while (f->client == NULL)
+	{
+		const void *mark = ctl_mark();
+		CtlError why;
+
+		if (f->failures == f->count)
+		{
+			f->failures = 0;
+			f->rounds++;
+			if (!f->error.is_transient || client_now() + ROUND_NS >= deadline)
+				return NULL;
+		}
+		if (f->failures == 0 && f->rounds > 0)
+			ctl_pause();
+		f->client = ctl_open_as(f->access != NULL ? f->access : &ctl.access,
+								f->endpoints[f->current], dial_timeout(f, deadline), &why);
+		if (f->client == NULL)
+			failover_drop(f, &why);
+		ctl_release(mark);
+	}
+	if (f->wants_whole_history)
+		client_want_whole_history(f->client);
+	return f->client;
+}
+
+/* The copy outlives `f`. */
+static CtlError
+failover_error(const Failover *f)
+{
+	CtlError error = f->error;
+
+	error.text = ctl_printf("%s", error.text);
+	return error;
+}
+
+void *
+failover_call(Failover *f, const RpcMethod *method, const ProtobufCMessage *request,
+			  int64_t deadline, CtlError *error)
+{
+	for (failover_reset(f); failover_connect(f, deadline) != NULL; failover_drop(f, error))
+	{
+		void *reply = ctl_try(f->client, method, request, error);
+		bool is_learner = reply == NULL && error->status == RUSD_NOT_SUPPORTED_FOR_LEARNER;
+
+		/* A write may have been applied (CLIENT-2), unless a learner has refused it (CLIENT-3). */
+		if (reply != NULL || !(method->repeatable ? error->is_transient : is_learner))
+			return reply;
+		if (f->is_impatient &&
+			(error->status == RUSD_DEADLINE_EXCEEDED || (is_learner && f->count == 1)))
+			return NULL;
+	}
+	*error = failover_error(f);
 	return NULL;
+}
+
+Client *
+ctl_await(const char *endpoint, CtlError *error)
+{
+	static _Atomic int64_t end;
+	Failover f = {.endpoints = (char *[]){ctl_printf("%s", endpoint)}, .count = 1};
+
+	if (end == 0)
+		end = client_now() + ctl.command_timeout;
+	if (failover_connect(&f, end) == NULL)
+		*error = failover_error(&f);
+	return f.client;
+}
+
+void *
+ctl_ask(const char *endpoint, const RpcMethod *method, const ProtobufCMessage *request,
+		CtlError *error)
+{
+	Client *client = ctl_await(endpoint, error);
+	void *reply = client != NULL ? ctl_try(client, method, request, error) : NULL;
+
+	client_close(client);
+	return reply;
 }
 
 void *
 ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error)
 {
-	static size_t endpoint; /* the next one to try */
-	int64_t deadline = client_now() + ctl.command_timeout;
-
-	if (ctl.command_timeout <= 0)
-	{
-		*error = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
-		return NULL;
-	}
-	/*
-	 * If no endpoint can serve the call, try all of them again until the deadline.  A server may
-	 * still be starting, or the cluster may be electing a leader (CLIENT-6).
-	 */
-	for (;;)
-	{
-		bool again = false;
-
-		*error = (CtlError){0};
-		if (default_client == NULL)
-		{
-			endpoint = 0;
-			default_client = next_client(&endpoint, deadline, &again, error);
-		}
-		while (default_client != NULL)
-		{
-			void *reply = ctl_try(default_client, method, request, error);
-
-			if (reply != NULL)
-				return reply;
-			/*
-			 * May the call be sent to another endpoint?  A write may have been carried out in spite of
-			 * an error, so it must not be repeated (CLIENT-1, CLIENT-2).  But a learner that refuses a
-			 * call has carried out nothing (CLIENT-3).
-			 */
-			if (error->status == RUSD_NOT_SUPPORTED_FOR_LEARNER
-					? ctl.endpoint_count == 1
-					: !error->is_transient || !method->repeatable ||
-						  error->status == RUSD_DEADLINE_EXCEEDED)
-				return NULL;
-			again = true;
-			client_close(default_client);
-			default_client = next_client(&endpoint, deadline, &again, &(CtlError){0});
-		}
-		if (!again || client_now() + ROUND_NS >= deadline)
-			return NULL;
-		ctl_pause();
-	}
+	if (ctl.command_timeout > 0)
+		return failover_call(&shared, method, request, client_now() + ctl.command_timeout, error);
+	*error = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
+	return NULL;
 }
 
 void *

@@ -97,29 +97,19 @@ filled(const char *prefix, int size)
 	return all;
 }
 
-/* Each client tries a different endpoint first, so that the load is spread over all of them. */
-static Client *
-connect_any(int number, CtlError *error)
-{
-	Client *client = NULL;
-
-	for (size_t i = 0; client == NULL && i < ctl.endpoint_count; i++)
-		client = ctl_open(ctl.endpoints[((size_t) number + i) % ctl.endpoint_count], error);
-	return client;
-}
-
 does_not_return static void
 load_work(const Load *load, int number)
 {
 	Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-	CtlError error = {""};
-	Client *client = connect_any(number, &error);
+	/* Each client tries a different endpoint first, so that the load is spread over all of them. */
+	Failover failover = {.current = (size_t) number % ctl.endpoint_count};
 	Outcome outcome = {.took = -1};
 	const void *mark;
 	char permit;
 
 	put.key = filled(load->prefix, load->key_size);
 	put.value = filled("", load->value_size);
+	(void) failover_connect(&failover, 0);
 	mark = ctl_mark();
 	while (write(STDOUT_FILENO, &outcome, sizeof(outcome)) == (ssize_t) sizeof(outcome) &&
 		   read(STDIN_FILENO, &permit, 1) == 1)
@@ -127,20 +117,20 @@ load_work(const Load *load, int number)
 		int64_t began = client_now();
 		uint64_t number = 0;
 		char digits[17];
+		CtlError error;
 		bool done;
 
 		Check(getrandom(&number, sizeof(number), 0) == sizeof(number));
 		snprintf(digits, sizeof(digits), "%016" PRIx64, number);
 		memcpy(put.key.data + strlen(load->prefix), digits, sizeof(digits) - 1);
-		client = client != NULL ? client : connect_any(number, &error);
-		done = client != NULL && ctl_try(client, &put_method, &put.base, &error) != NULL;
+		done = failover_connect(&failover, 0) != NULL &&
+			   ctl_try(failover.client, &put_method, &put.base, &error) != NULL;
 		outcome.took = client_now() - began;
-		snprintf(outcome.error, sizeof(outcome.error), "%s", done ? "" : error.text);
-		if (!done)
-		{
-			client_close(client);
-			client = NULL;
-		}
+		if (!done && failover.client != NULL)
+			failover_drop(&failover, &error);
+		snprintf(outcome.error, sizeof(outcome.error), "%.*s", (int) sizeof(outcome.error) - 1,
+				 done ? "" : failover.text);
+		failover_reset(&failover);
 		ctl_release(mark);
 	}
 	_exit(0);

@@ -324,6 +324,40 @@ extern bool ctl_is_old_token(const Client *client, Status status);
 extern void *ctl_try(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
 					 CtlError *error);
 
+/*
+ * A connection to one of several endpoints, which are tried in rounds (CLIENT-6).  All zero selects
+ * --endpoints and the global options.
+ */
+typedef struct Failover
+{
+	Access *access;
+	char **endpoints;
+	size_t count;
+	bool is_impatient; /* as etcdctl: a timeout, or a learner as the only endpoint, ends a call */
+	bool wants_whole_history; /* see client_want_whole_history() */
+	Client *client;           /* may be NULL */
+	size_t current;           /* the endpoint of `client`, or the next one to try */
+	size_t failures;          /* in this round */
+	size_t rounds;            /* that have failed */
+	bool has_connected;       /* in this round */
+	/* Of the round: the last failed call, or else all connection errors.  Transient if any was. */
+	CtlError error;
+	char text[8192];
+} Failover;
+
+/*
+ * Returns f->client, connecting if necessary.  Returns NULL with f->error if a round has failed
+ * permanently or after the deadline.  With a deadline of 0, it returns after each failed round.
+ */
+extern Client *failover_connect(Failover *f, int64_t deadline);
+/* Closes the connection, which has no open calls, and moves on to the next endpoint. */
+extern void failover_drop(Failover *f, const CtlError *why);
+/* Forgets earlier failures, because an endpoint has served. */
+extern void failover_reset(Failover *f);
+/* Like ctl_try(), but fails over as far as the method allows [ctl-1]. */
+extern void *failover_call(Failover *f, const RpcMethod *method, const ProtobufCMessage *request,
+						   int64_t deadline, CtlError *error);
+
 /* One of many calls of a method. */
 typedef struct Call
 {
@@ -356,7 +390,7 @@ extern void *member_call_and_warn(const RpcMethod *method, const ProtobufCMessag
 								  uint64_t id, char *const *urls, size_t url_count);
 /* Like ctl_call(), but returns NULL on failure. */
 extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error);
-/* Waits a moment.  Call this when all endpoints have failed, before you try them again. */
+/* Waits a moment before something is tried again. */
 extern void ctl_pause(void);
 
 extern const RpcMethod range_method, put_method, delete_method, txn_method, compact_method,

@@ -28,46 +28,12 @@ typedef struct Renewals
 {
 	int64_t lease;
 	int64_t until; /* the lease lives at least until this time of client_now() */
-	size_t endpoint;
-	Client *client;
+	Failover failover;
 	Rpc *stream;     /* is NULL if there is no connection */
-	char why[512];   /* why the last endpoint did not serve */
 	bool is_refused; /* the server will not renew the lease, however often it is asked */
 } Renewals;
 
-/* ---- connections ---- */
-
-static void
-keepalive_disconnect(Renewals *r)
-{
-	rpc_close(r->stream);
-	client_close(r->client);
-	r->stream = NULL;
-	r->client = NULL;
-	r->endpoint = (r->endpoint + 1) % ctl.endpoint_count;
-}
-
-static bool
-lease_connect_next(Renewals *r)
-{
-	CtlError why = {"out of memory"};
-
-	r->client = ctl_open(ctl.endpoints[r->endpoint], &why);
-	if (r->client != NULL)
-		r->stream = rpc_open(r->client, &lease_keep_alive_method);
-	if (r->stream != NULL)
-		return true;
-	snprintf(r->why, sizeof(r->why), "%s", why.text);
-	keepalive_disconnect(r);
-	return false;
-}
-
-/* ---- renewals ---- */
-
-/*
- * Waits for an answer.  Returns NULL if the deadline has passed, or if the endpoint cannot answer.
- * Then r->why has the reason.
- */
+/* Waits for an answer.  If there is none by the deadline, drops the connection and returns NULL. */
 static ProtobufCMessage *
 await_answer(Renewals *r, int64_t deadline)
 {
@@ -77,16 +43,18 @@ await_answer(Renewals *r, int64_t deadline)
 
 	while ((answer = rpc_next_message(r->stream)) == NULL && !rpc_ended(r->stream, &code, &why) &&
 		   client_now() < deadline)
-		client_wait(r->client, NULL, 0, deadline);
+		client_wait(r->failover.client, NULL, 0, deadline);
 	if (answer == NULL)
 	{
 		CtlError error = ctl_rpc_error(code, why);
 
-		snprintf(r->why, sizeof(r->why), "%s", error.text);
 		/* Does the server refuse it for lack of rights, and would refuse a new token too? */
 		r->is_refused = (code == RPC_INVALID_ARGUMENT || code == RPC_PERMISSION_DENIED ||
 						 code == RPC_UNAUTHENTICATED) &&
-						!ctl_is_old_token(r->client, error.status);
+						!ctl_is_old_token(r->failover.client, error.status);
+		rpc_close(r->stream);
+		r->stream = NULL;
+		failover_drop(&r->failover, &error);
 	}
 	return answer;
 }
@@ -96,27 +64,27 @@ static ProtobufCMessage *
 renew_all(Renewals *r)
 {
 	Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
-	int64_t now;
 
 	request.id = r->lease;
-	while (!r->is_refused && (now = client_now()) < r->until)
+	/* The lease is at stake, so only a refusal ends the attempts early. */
+	while (!r->is_refused && client_now() < r->until)
 	{
-		ProtobufCMessage *answer = NULL;
+		ProtobufCMessage *answer;
+		int64_t now;
 
-		if (r->stream != NULL || lease_connect_next(r))
-		{
-			rpc_send(r->stream, &request.base);
-			/* Leave half of the time for other endpoints. */
-			answer = await_answer(r, now + (r->until - now) / 2);
-			if (answer == NULL)
-				keepalive_disconnect(r);
-		}
-		if (answer != NULL)
+		if (failover_connect(&r->failover, r->until) == NULL)
+			continue;
+		if (r->stream == NULL &&
+			(r->stream = rpc_open(r->failover.client, &lease_keep_alive_method)) == NULL)
+			ctl_fail(EXIT_ERROR, "out of memory");
+		now = client_now();
+		rpc_send(r->stream, &request.base);
+		/* Leave half of the time for other endpoints. */
+		if ((answer = await_answer(r, now + (r->until - now) / 2)) != NULL)
 		{
 			r->until = now + ((Etcdserverpb__LeaseKeepAliveResponse *) answer)->ttl * NS_PER_S;
 			return answer;
 		}
-		ctl_pause();
 	}
 	return NULL;
 }
@@ -142,7 +110,7 @@ keep_alive(int64_t lease, int64_t until,
 		answer = renew_all(&r);
 		*refused = r.is_refused;
 		if (answer == NULL)
-			return ctl_printf("%s", r.why);
+			return ctl_printf("%s", r.failover.text);
 		goes_on = tell((Etcdserverpb__LeaseKeepAliveResponse *) answer, r.until);
 		protobuf_c_message_free_unpacked(answer, NULL);
 		ctl_release(mark);
@@ -150,9 +118,10 @@ keep_alive(int64_t lease, int64_t until,
 		next = client_now() + (r.until - client_now()) / 3;
 		while (goes_on && client_now() < next &&
 			   !rpc_ended(r.stream, &(int){0}, &(const char *){NULL}))
-			client_wait(r.client, NULL, 0, next);
+			client_wait(r.failover.client, NULL, 0, next);
 	}
-	keepalive_disconnect(&r);
+	rpc_close(r.stream);
+	client_close(r.failover.client);
 	return NULL;
 }
 

@@ -87,8 +87,7 @@ run_member_declare(int argc, char **argv)
 	const Rusdpb__DeclareResponse *last = NULL;
 	int64_t deadline = membership_deadline();
 	CtlError error = {""};
-	Client *client = NULL;
-	size_t next = 0;
+	Failover failover = {0};
 
 	if (argc + clears_list > 1)
 		ctl_fail(EXIT_BAD_ARGS, "member declare takes one list (NAME=URL,NAME=URL,...) or --clear");
@@ -104,24 +103,17 @@ run_member_declare(int argc, char **argv)
 	ctl.command_timeout = Min(ctl.command_timeout, CALL_NS);
 	do
 	{
-		const Rusdpb__DeclareResponse *reply = NULL;
+		const void *reply = failover_call(&failover, &declare_method, &request.base, 0, &error);
 
-		if (client == NULL)
-			client = ctl_open(ctl.endpoints[next++ % ctl.endpoint_count], &error);
-		if (client != NULL)
-			reply = ctl_try(client, &declare_method, &request.base, &error);
-		if (reply == NULL && is_final_error(&error))
-			ctl_fail(EXIT_ERROR, "%s", error.text);
-		if (reply == NULL)
-		{
-			client_close(client);
-			client = NULL;
-		}
-		else
+		if (reply != NULL)
 			last = reply;
+		else if (is_final_error(&error))
+			ctl_fail(EXIT_ERROR, "%s", error.text);
+		else if (failover.client != NULL)
+			failover_drop(&failover, &error);
 	} while ((last == NULL || !last->done) && client_now() < deadline &&
 			 poll(NULL, 0, POLL_MS) <= 0);
-	client_close(client);
+	client_close(failover.client);
 	if (last == NULL)
 		ctl_fail(EXIT_ERROR, "%s", error.text);
 	if (!last->done)

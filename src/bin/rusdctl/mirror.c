@@ -37,8 +37,7 @@ static struct
 static struct
 {
 	Access access;
-	const char *endpoint;
-	Client *client; /* is NULL if there is no connection */
+	Failover failover;
 	/* the copy has all changes up to this revision; 0: the first copy is not complete */
 	int64_t told;
 	/* number of pairs and deletions that were copied; it is printed from time to time */
@@ -91,26 +90,17 @@ mirror_fail(int status, const char *why)
 static void
 connect_destination(void)
 {
-	int64_t deadline = client_now() + ctl.command_timeout;
-	bool is_told = false;
+	Failover *f = &dest.failover;
 
-	while (dest.client == NULL)
+	if (f->client != NULL && client_is_lost(f->client))
+		failover_drop(f, &(CtlError){"connection lost"});
+	failover_reset(f);
+	while (failover_connect(f, dest.told == 0 ? client_now() + ctl.command_timeout : 0) == NULL)
 	{
-		const void *mark = ctl_mark();
-		CtlError why;
-
-		dest.client = ctl_open_as(&dest.access, dest.endpoint, ctl.dial_timeout, &why);
-		if (dest.client == NULL &&
-			(!why.is_transient || (dest.told == 0 && client_now() >= deadline)))
-			mirror_fail(EXIT_BAD_CONNECTION, why.text);
-		if (dest.client == NULL && dest.told > 0 && !is_told)
-		{
-			ctl_complain("waiting for the destination (%s)", why.text);
-			is_told = true;
-		}
-		ctl_release(mark);
-		if (dest.client == NULL)
-			ctl_pause();
+		if (dest.told == 0 || !f->error.is_transient)
+			mirror_fail(EXIT_BAD_CONNECTION, f->error.text);
+		if (f->rounds == 1)
+			ctl_complain("waiting for the destination (%s)", f->error.text);
 	}
 }
 
@@ -124,13 +114,8 @@ commit(void)
 		return;
 	request.success = batch.ops;
 	request.n_success = batch.size.ops;
-	if (dest.client != NULL && client_is_lost(dest.client))
-	{
-		client_close(dest.client);
-		dest.client = NULL;
-	}
 	connect_destination();
-	if (ctl_try(dest.client, &txn_method, &request.base, &why) == NULL)
+	if (ctl_try(dest.failover.client, &txn_method, &request.base, &why) == NULL)
 		mirror_fail(EXIT_ERROR, why.text);
 	dest.total += (int64_t) batch.size.ops;
 	batch.size = (BatchSize){0};
@@ -296,7 +281,7 @@ run_mirror(int argc, char **argv)
 	batch.limit = (BatchSize){batch_checked_ops(asked.max_ops), COPY_BYTES};
 	if (!asked.no_prefix && *asked.dest_prefix == '\0')
 		asked.dest_prefix = asked.prefix;
-	dest.endpoint = argv[0];
+	dest.failover = (Failover){.access = &dest.access, .endpoints = argv, .count = 1};
 	dest.access.connect.keepalive_time = ctl.access.connect.keepalive_time;
 	dest.access.connect.keepalive_timeout = ctl.access.connect.keepalive_timeout;
 	set_tls(&dest.access.connect, asked.insecure_transport);

@@ -22,23 +22,18 @@
 
 static struct
 {
-	Client *client;
+	Failover failover;
 	Rpc *stream; /* NULL: none is open */
 	Watch *first;
 	ProtobufCMessage *answer;
 	/* the watch for which an answer about progress is reported next, or NULL */
 	Watch *rest;
 
-	size_t endpoint; /* the next one to try */
-	size_t tried;    /* how often we have tried to connect since an endpoint last served */
-	int64_t since;   /* when the first of these attempts began */
-	bool has_served; /* an endpoint has served at least once */
-	bool has_told;   /* the user knows that no endpoint has served yet */
-	/* true if an endpoint that was tried in this round may be able to serve in the next round */
-	bool may_serve;
+	int64_t warn_at;    /* if no endpoint has served by then; 0 before the first attempt */
+	bool has_served;    /* an endpoint has served at least once */
+	bool is_serving;    /* this one has */
 	bool asks_progress; /* ask_progress() waits until the watches are confirmed */
 	bool is_renewed;    /* we have got a new token since the last watch was created */
-	char why_not[512];  /* why the endpoint that was tried last did not serve */
 } all;
 
 /* ---- requests ---- */
@@ -111,62 +106,41 @@ ask_progress(void)
 /* ---- connections ---- */
 
 /*
- * Call this when all endpoints have failed.  Waits a moment, so that the caller can try them again.
- *
- * Prints an error, but only once until an endpoint serves again.  Before the first one has served,
- * it waits with that for --command-timeout, because servers may be starting.  If no endpoint has
- * ever served, and waiting does not help, ends the program.
+ * Tries each endpoint at most once, and sends the requests for all watches.  Warns once per outage,
+ * but not within the first --command-timeout, because servers may be starting.
  */
 static void
-watch_end_round(void)
+watch_connect(void)
 {
-	bool is_late = client_now() >= all.since + ctl.command_timeout;
+	Failover *f = &all.failover;
 
-	if (!all.has_served && !all.may_serve)
-		ctl_fail(EXIT_BAD_CONNECTION, "%s", all.why_not);
-	if (all.has_served ? all.tried == ctl.endpoint_count : is_late && !all.has_told)
+	if (all.warn_at == 0)
+		all.warn_at = client_now() + ctl.command_timeout;
+	if (failover_connect(f, 0) != NULL)
 	{
-		ctl_complain("no endpoint is available for the watch: retrying (%s)", all.why_not);
-		all.has_told = true;
+		if ((all.stream = rpc_open(f->client, &watch_method)) == NULL)
+			ctl_fail(EXIT_ERROR, "out of memory");
+		for (Watch *w = all.first; w != NULL; w = w->next)
+			watcher_ask(w);
 	}
-	all.may_serve = false;
-	ctl_pause();
-}
-
-/* Tries to connect to the next endpoint, and sends it the requests for all watches. */
-static void
-watch_connect_next(void)
-{
-	const void *mark = ctl_mark();
-	CtlError why;
-
-	if (all.tried == 0)
-		all.since = client_now();
-	else if (all.tried % ctl.endpoint_count == 0)
-		watch_end_round();
-	all.tried++;
-	all.client = ctl_open(ctl.endpoints[all.endpoint], &why);
-	all.endpoint = (all.endpoint + 1) % ctl.endpoint_count;
-	all.may_serve |= all.client != NULL || why.is_transient;
-	if (all.client == NULL)
-		snprintf(all.why_not, sizeof(all.why_not), "%s", why.text);
-	ctl_release(mark);
-	if (all.client == NULL)
-		return;
-	all.stream = rpc_open(all.client, &watch_method);
-	if (all.stream == NULL)
-		ctl_fail(EXIT_ERROR, "out of memory");
-	for (Watch *w = all.first; w != NULL; w = w->next)
-		watcher_ask(w);
+	else if (!all.has_served && !f->error.is_transient)
+		ctl_fail(EXIT_BAD_CONNECTION, "%s", f->error.text);
+	else if (all.has_served ? f->rounds == 1 : client_now() >= all.warn_at)
+	{
+		ctl_complain("no endpoint is available for the watch: retrying (%s)", f->error.text);
+		all.warn_at = INT64_MAX;
+	}
 }
 
 static void
-watcher_disconnect(void)
+watcher_disconnect(const CtlError *why)
 {
 	rpc_close(all.stream);
-	client_close(all.client);
 	all.stream = NULL;
-	all.client = NULL;
+	failover_drop(&all.failover, why);
+	if (all.is_serving || all.first == NULL)
+		failover_reset(&all.failover);
+	all.is_serving = false;
 }
 
 /* ---- news ---- */
@@ -190,7 +164,7 @@ end_watch(Watch *watch)
 static bool
 wants_new_token(Status status)
 {
-	if (all.is_renewed || !ctl_is_old_token(all.client, status))
+	if (all.is_renewed || !ctl_is_old_token(all.failover.client, status))
 		return false;
 	all.is_renewed = true;
 	return true;
@@ -205,9 +179,8 @@ goes_on_elsewhere(int code, const char *why)
 
 	if (!error.is_transient && !wants_new_token(error.status))
 		return false;
-	snprintf(all.why_not, sizeof(all.why_not), "%s", error.text);
+	watcher_disconnect(&error);
 	ctl_release(mark);
-	watcher_disconnect();
 	ctl_pause();
 	return true;
 }
@@ -257,7 +230,7 @@ watch_take_answer(WatchNews *news, Etcdserverpb__WatchResponse *r)
 		return false;
 	if (r->canceled && wants_new_token(server_status(r->cancel_reason)))
 	{
-		watcher_disconnect();
+		watcher_disconnect(&(CtlError){r->cancel_reason});
 		return false;
 	}
 	if (r->canceled)
@@ -274,9 +247,8 @@ watch_take_answer(WatchNews *news, Etcdserverpb__WatchResponse *r)
 	}
 	else if (r->created)
 	{
-		all.has_served = true;
+		all.has_served = all.is_serving = true;
 		all.is_renewed = false;
-		all.tried = 0;
 		watch->state = WATCH_CREATED;
 		watch->id = r->watch_id;
 		/*
@@ -348,13 +320,13 @@ watcher_next(WatchNews *news, struct pollfd *others, size_t other_count)
 		}
 		else if (all.stream == NULL)
 		{
-			watch_connect_next();
+			watch_connect();
 			if (other_count > 0 && poll(others, other_count, 0) > 0)
 				return false;
 		}
 		else if (!rpc_ended(all.stream, &code, &why))
 		{
-			client_wait(all.client, others, other_count, INT64_MAX);
+			client_wait(all.failover.client, others, other_count, INT64_MAX);
 			for (size_t i = 0; i < other_count; i++)
 				if (others[i].revents != 0)
 					return false;
@@ -364,7 +336,7 @@ watcher_next(WatchNews *news, struct pollfd *others, size_t other_count)
 			*news = (WatchNews){all.first, &ended, ctl_rpc_error(code, why).text};
 			end_watch(all.first);
 			if (all.first == NULL)
-				watcher_disconnect();
+				watcher_disconnect(&(CtlError){news->over});
 			return true;
 		}
 	}

@@ -67,7 +67,6 @@ static struct
 	uint64_t sub;
 	bool has_begun;           /* a connection to the old cluster has been verified */
 	int64_t round_began;      /* when the first endpoint was last tried */
-	size_t endpoint;          /* the next one to try */
 	int64_t polled_at;        /* last poll of leases, users and compaction */
 	int64_t leases_polled_at; /* last poll of leases */
 	int64_t lease_poll_ns;    /* duration of that poll */
@@ -341,15 +340,14 @@ copy_or_verify(void)
 	return history_verify(scratch_path());
 }
 
-/* Connects to one endpoint, and opens the watch if the endpoint has the right history. */
+/* Opens the watch if the connected endpoint has the right history. */
 static void
-try_endpoint(const char *endpoint, bool *may_retry)
+try_endpoint(void)
 {
 	int64_t complete_revision;
 
 	/* source_users() checks the version before target_begin() binds the two clusters. */
-	if (!source_connect(endpoint, may_retry) || !source_read() ||
-		source_users((CopiedUsers){0}) == NULL)
+	if (!source_read() || source_users((CopiedUsers){0}) == NULL)
 		return;
 	complete_revision = copy_or_verify();
 	/* Authentication may have been enabled meanwhile, and must protect the changes since then. */
@@ -408,14 +406,13 @@ reconnect(void)
 {
 	bool retries_forever = state.has_begun && !options.is_switch;
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
-	bool may_retry = false;
 	bool was_refused = false;
-	int64_t give_up = INT64_MAX;
+	int64_t give_up = 0;
 	int64_t warned_at = 0;
 
 	if (source.client == NULL && source.watch != NULL)
 		drain_watch();
-	for (size_t tried = 0; source.watch == NULL && !target.is_promoted; tried++)
+	for (failover_reset(&source.failover); source.watch == NULL && !target.is_promoted;)
 	{
 		const void *mark = ctl_mark();
 		int64_t now = client_now();
@@ -426,32 +423,32 @@ reconnect(void)
 						 isatty(STDERR_FILENO) ? "\n" : "", target.revision, source.why);
 			warned_at = now;
 		}
-		/* A refusal on the previous connection may only mean that its token had expired. */
-		if (retries_forever && tried > 0 && !was_refused && source_wants_credentials())
-		{
-			was_refused = true;
-			warn_of_stale_users();
-		}
-		if (!retries_forever && tried == 1)
-			give_up = Min(now + ctl.command_timeout, target.deadline);
-		if (tried % ctl.endpoint_count == 0)
+		if (source.failover.failures == 0)
 		{
 			int64_t pause = state.round_began + RECONNECT_INTERVAL_NS - now;
 
-			if (!retries_forever && tried > 0 && (!may_retry || now >= give_up))
-				ctl_fail(EXIT_BAD_CONNECTION, "%s", source.why);
 			if (retries_forever && pause > 0)
 				(void) poll(&interrupt, 1, (int) (pause / NS_PER_MS));
-			else if (state.round_began != 0)
-				ctl_pause();
 			follow_check_interrupts();
 			state.round_began = client_now();
-			may_retry = false;
 			/* The response also shows whether the new cluster was promoted meanwhile. */
 			if (state.has_begun)
 				target_flush();
 		}
-		try_endpoint(ctl.endpoints[state.endpoint++ % ctl.endpoint_count], &may_retry);
+		if (source_connect())
+			try_endpoint();
+		/* The first attempt may have included a copy. */
+		if (give_up == 0)
+			give_up = Min(client_now() + ctl.command_timeout, target.deadline);
+		if (!retries_forever && source.client == NULL && source.failover.failures == 0 &&
+			(!source.error.is_transient || client_now() >= give_up))
+			ctl_fail(EXIT_BAD_CONNECTION, "%s", source.why);
+		/* A refusal before this function may only have meant that a token had expired. */
+		if (retries_forever && !was_refused && source.client == NULL && source_wants_credentials())
+		{
+			was_refused = true;
+			warn_of_stale_users();
+		}
 		ctl_release(mark);
 	}
 }
@@ -857,8 +854,7 @@ configure_clusters(void)
 	target.access.user = target.access.jwt_token = NULL;
 	set_user(&target.dest_user, options.dest_user, "", "Destination Password: ");
 	ctl_know_password(&target.dest_user);
-	target.endpoints = ctl.endpoints;
-	target.endpoint_count = ctl.endpoint_count;
+	target.failover = (Failover){&target.access, ctl.endpoints, ctl.endpoint_count};
 	ctl.endpoints = ctl_alloc((strlen(text) + 1) * sizeof(*ctl.endpoints));
 	ctl.endpoint_count = 0;
 	for (char *endpoint; (endpoint = strsep(&text, ",")) != NULL;)

@@ -23,12 +23,11 @@ typedef struct CopiedUsers
 
 typedef struct Source
 {
-	Client *client; /* NULL after any failure */
+	Failover failover;
+	Client *client; /* that of `failover`, but NULL after any failure */
 	Rpc *watch;
-	const char *endpoint;
-	char why[512]; /* the last failure */
-	Status status; /* of that failure */
-	int code;
+	char why[512];    /* that failure */
+	CtlError error;   /* its text is `why` */
 	int64_t revision; /* as of the last source_read() */
 	/* The verified history had this auth revision at the store revision `seen_auth_at`. */
 	uint64_t seen_auth_revision;
@@ -54,8 +53,8 @@ typedef struct SourceMembers
 
 /* Returns the endpoints of --from, and a client URL of each member that responds at one. */
 extern SourceMembers source_members(void);
-/* Sets *may_retry unless the failure is permanent. */
-extern bool source_connect(const char *endpoint, bool *may_retry);
+/* Tries the rest of a round of endpoints.  Returns false if that round has failed. */
+extern bool source_connect(void);
 /*
  * Closes the connection.  All calls on it except the watch must be closed.  What the watch has
  * received remains readable until source_end_watch().
@@ -96,8 +95,7 @@ typedef struct Target
 {
 	Access access;
 	Access dest_user; /* --dest-user */
-	char **endpoints;
-	size_t endpoint_count;
+	Failover failover;
 	bool is_switch;     /* --switch */
 	uint64_t source_id; /* id of the old cluster */
 	uint64_t id;        /* id of the new cluster */

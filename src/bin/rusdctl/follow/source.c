@@ -18,10 +18,8 @@
 /* A zero byte is the lowest key.  As a range end, it means an open range. */
 static uint8_t zero_key[] = {0};
 
-Source source;
-
-/* A failed connection, kept open until its watch has been drained. */
-static Client *failed_client;
+/* Each connection's history is verified. */
+Source source = {.failover.wants_whole_history = true};
 
 /* ---- exiting ---- */
 
@@ -40,6 +38,8 @@ follow_check_interrupts(void)
 void
 source_refuse(const char *finding)
 {
+	const char *endpoint = ctl.endpoints[source.failover.current];
+
 	source_drop((CtlError){finding});
 	ctl_fail(EXIT_ERROR,
 			 "the old cluster %s.  It is at revision %" PRId64 " (%s).  The new cluster is intact "
@@ -47,7 +47,7 @@ source_refuse(const char *finding)
 			 "To keep the new cluster's data, stop the old cluster and run `%s`.  To copy the old "
 			 "cluster again, stop all new members, run `rusdctl set-aside --data-dir=DATA_DIR` on "
 			 "each, which keeps its data, and start them again",
-			 finding, source.revision, source.endpoint, target.revision,
+			 finding, source.revision, endpoint, target.revision,
 			 advised_text((Advised){"follow --switch --lost"}));
 }
 
@@ -158,18 +158,12 @@ source_members(void)
 }
 
 bool
-source_connect(const char *endpoint, bool *may_retry)
+source_connect(void)
 {
-	CtlError why;
-
 	Check(source.client == NULL && source.watch == NULL);
-	source.endpoint = endpoint;
-	source.client = source_open(endpoint, &why);
-	*may_retry |= source.client != NULL || why.is_transient;
+	source.client = failover_connect(&source.failover, 0);
 	if (source.client == NULL)
-		source_drop(why);
-	else
-		client_want_whole_history(source.client); /* each connection's history is verified */
+		source_drop(source.failover.error);
 	return source.client != NULL;
 }
 
@@ -177,12 +171,10 @@ void
 source_drop(CtlError error)
 {
 	snprintf(source.why, sizeof(source.why), "%s", error.text);
-	source.status = error.status;
-	source.code = error.code;
-	if (source.watch != NULL && source.client != NULL)
-		failed_client = source.client;
-	else
-		client_close(source.client);
+	source.error = error;
+	source.error.text = source.why;
+	if (source.client != NULL && source.watch == NULL)
+		failover_drop(&source.failover, &error);
 	source.client = NULL;
 }
 
@@ -191,17 +183,18 @@ source_end_watch(void)
 {
 	Check(source.watch != NULL && source.client == NULL);
 	rpc_close(source.watch);
-	client_close(failed_client);
 	source.watch = NULL;
-	failed_client = NULL;
+	failover_drop(&source.failover, &source.error);
 }
 
 bool
 source_wants_credentials(void)
 {
-	return source.status == RUSD_USER_EMPTY || source.status == RUSD_USER_NOT_FOUND ||
-		   source.status == RUSD_AUTH_FAILED || source.status == RUSD_PERMISSION_DENIED ||
-		   source.status == RUSD_INVALID_AUTH_TOKEN;
+	Status status = source.error.status;
+
+	return status == RUSD_USER_EMPTY || status == RUSD_USER_NOT_FOUND ||
+		   status == RUSD_AUTH_FAILED || status == RUSD_PERMISSION_DENIED ||
+		   status == RUSD_INVALID_AUTH_TOKEN;
 }
 
 /* ---- calls ---- */
@@ -282,7 +275,7 @@ source_users(CopiedUsers copied)
 	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 	const Etcdserverpb__AuthStatusResponse *reply = source_call(&auth_status_method, &request.base);
 
-	if (reply == NULL && source.code == RPC_UNIMPLEMENTED)
+	if (reply == NULL && source.error.code == RPC_UNIMPLEMENTED)
 		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
 							 "first, or restore a snapshot of it");
 	if (reply != NULL && reply->authrevision < copied.revision)

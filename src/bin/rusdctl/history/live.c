@@ -54,7 +54,7 @@ typedef struct Live
 	Member *members; /* one per endpoint, and then others from the member list */
 	size_t member_count;
 	bool has_listed;
-	size_t current; /* serves the watch */
+	Failover failover; /* serves the watch, and the times of its endpoint */
 	uint64_t cluster_id;
 	int64_t revision; /* at the first read; 0 before that */
 	bool has_times;
@@ -79,28 +79,16 @@ static Live
 live_begin(void)
 {
 	return (Live){.members = ctl_alloc((ctl.endpoint_count + OTHERS_MAX) * sizeof(Member)),
-				  .member_count = ctl.endpoint_count};
-}
-
-static void
-member_disconnect(Member *member)
-{
-	client_close(member->client);
-	member->client = NULL;
+				  .member_count = ctl.endpoint_count,
+				  .failover.wants_whole_history = true};
 }
 
 static void
 live_end(Live *live)
 {
+	client_close(live->failover.client);
 	for (size_t i = 0; i < live->member_count; i++)
-		member_disconnect(&live->members[i]);
-}
-
-static void
-live_move_on(Live *live)
-{
-	member_disconnect(&live->members[live->current]);
-	live->current = (live->current + 1) % ctl.endpoint_count;
+		client_close(live->members[i].client);
 }
 
 static int64_t
@@ -109,39 +97,17 @@ deadline_in(int64_t timeouts)
 	return client_now() + timeouts * Min(Max(ctl.command_timeout, 0), 86400 * NS_PER_S);
 }
 
-/* Tries the endpoints in turn, and stays with the one that responds.  Returns the gRPC status. */
+/* Returns the gRPC status. */
 static int
 live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, int64_t deadline,
 		  void **reply)
 {
-	bool may_recover = false, has_called = false;
+	CtlError error;
 
-	for (size_t attempts = 1;; attempts++)
-	{
-		Member *member = &live->members[live->current];
-		CtlError error = {0};
-
-		if (member->client == NULL)
-			member->client = ctl_open(ctl.endpoints[live->current], &error);
-		if (member->client != NULL)
-		{
-			client_want_whole_history(member->client);
-			*reply = ctl_try(member->client, method, request, &error);
-			if (*reply != NULL)
-				return RPC_OK;
-			(void) live_fail(live, EXIT_ERROR, "%s", error.text);
-			if (!error.is_transient)
-				return error.code;
-			may_recover = has_called = true;
-		}
-		else if (!has_called)
-			(void) live_fail(live, EXIT_BAD_CONNECTION, "%s", error.text);
-		may_recover |= error.is_transient;
-		live_move_on(live);
-		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
-			return RPC_UNAVAILABLE;
-		ctl_pause();
-	}
+	if ((*reply = failover_call(&live->failover, method, request, deadline, &error)) != NULL)
+		return RPC_OK;
+	(void) live_fail(live, error.exit_status, "%s", error.text);
+	return error.code;
 }
 
 /* Reads one key of the selection, because the user may have no permission outside it. */
@@ -177,7 +143,7 @@ live_connect(Live *live, const Selection *selection, int64_t deadline)
 	return (header->cluster_id == live->cluster_id && header->revision >= live->revision) ||
 		   live_fail(live, EXIT_ERROR,
 					 "%s serves another cluster or a restored one: check --endpoints",
-					 ctl.endpoints[live->current]);
+					 ctl.endpoints[live->failover.current]);
 }
 
 /* ==== members that are not endpoints [ctl-18] ==== */
@@ -268,7 +234,7 @@ add_others(Live *live)
 {
 	Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
 	const Etcdserverpb__MemberListResponse *list;
-	Client *client = live->members[live->current].client;
+	Client *client = live->failover.client;
 	CtlError error;
 
 	if (live->has_listed || !live->has_times || client == NULL)
@@ -290,7 +256,7 @@ add_others(Live *live)
 static size_t
 member_to_ask(const Live *live, size_t turn)
 {
-	return turn < ctl.endpoint_count ? (live->current + turn) % ctl.endpoint_count : turn;
+	return turn < ctl.endpoint_count ? (live->failover.current + turn) % ctl.endpoint_count : turn;
 }
 
 /* Times are optional, so a member that fails is just not asked again.  Then it returns NULL. */
@@ -298,15 +264,16 @@ static const Rusdpb__RevisionTimesResponse *
 ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
 {
 	Member *member = &live->members[index];
+	Client **client = index == live->failover.current ? &live->failover.client : &member->client;
 	const Rusdpb__RevisionTimesResponse *reply = NULL;
 	CtlError error = {"its response is from another cluster"};
 
 	if (member->is_useless)
 		return NULL;
-	if (member->client == NULL)
-		member->client = ctl_open(ctl.endpoints[index], &error);
-	if (member->client != NULL)
-		reply = ctl_try(member->client, &revision_times_method, &request->base, &error);
+	if (*client == NULL)
+		*client = ctl_open(ctl.endpoints[index], &error);
+	if (*client != NULL)
+		reply = ctl_try(*client, &revision_times_method, &request->base, &error);
 	member->is_useless =
 		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
 	live->has_times |= !member->is_useless;
@@ -447,7 +414,7 @@ changes_revision_at(uint64_t wall_ms, const char **why)
 	header = ((Etcdserverpb__MemberListResponse *) reply)->header;
 	live.cluster_id = header != NULL ? header->cluster_id : 0;
 	/* Only this member's revision shows whether the others are up to date. */
-	if (ask_times(&live, live.current,
+	if (ask_times(&live, live.failover.current,
 				  &(Rusdpb__RevisionTimesRequest) RUSDPB__REVISION_TIMES_REQUEST__INIT) != NULL)
 		bounds = revision_bounds(&live, wall_ms, 0);
 	live_end(&live);
@@ -505,7 +472,7 @@ has_early_progress(Live *live)
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	CtlError error;
 	const Etcdserverpb__StatusResponse *status =
-		ctl_try(live->members[live->current].client, &status_method, &request.base, &error);
+		ctl_try(live->failover.client, &status_method, &request.base, &error);
 	const char *version = status != NULL ? status->version : "";
 
 	return (strverscmp(version, "3.0.0") >= 0 && strverscmp(version, "3.4.25") < 0) ||
@@ -561,8 +528,7 @@ scan_take_cancellation(Scan *scan, const Etcdserverpb__WatchResponse *response)
 	{
 		(void) live_fail(live, EXIT_ERROR, "could not read the history: %s",
 						 printable(response->cancel_reason));
-		return ctl_is_old_token(live->members[live->current].client,
-								server_status(response->cancel_reason))
+		return ctl_is_old_token(live->failover.client, server_status(response->cancel_reason))
 				   ? SCAN_RECONNECTS
 				   : SCAN_FAILED;
 	}
@@ -665,7 +631,7 @@ static bool
 scan_watch(Scan *scan)
 {
 	Live *live = scan->live;
-	Client *client = live->members[live->current].client;
+	Client *client = live->failover.client;
 	Rpc *stream = rpc_open(client, &watch_method);
 	ScanStep step = SCAN_CONTINUES;
 
@@ -708,7 +674,7 @@ scan_watch(Scan *scan)
 	rpc_close(stream);
 	if (step == SCAN_RECONNECTS)
 	{
-		live_move_on(live);
+		failover_drop(&live->failover, &(CtlError){live->error});
 		ctl_pause();
 	}
 	return step != SCAN_FAILED;

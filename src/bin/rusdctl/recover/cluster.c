@@ -26,8 +26,7 @@
 
 static struct
 {
-	Client *client; /* NULL: not connected */
-	size_t next_endpoint;
+	Failover failover;
 	uint64_t id;
 	int64_t revision;    /* the highest so far; 0: no response yet */
 	bool has_huge_value; /* one that exceeds RESPONSE_BYTES_MAX */
@@ -42,17 +41,10 @@ cluster_retry_deadline(void)
 	return client_now() + timeouts * Min(Max(ctl.command_timeout, 0), 86400 * NS_PER_S);
 }
 
-static void
-cluster_disconnect(void)
-{
-	client_close(cluster.client);
-	cluster.client = NULL;
-}
-
 void
 cluster_forget_connection(void)
 {
-	cluster.client = NULL;
+	cluster.failover.client = NULL;
 }
 
 /* All requests are linearizable, so only a restored cluster can report a lower revision. */
@@ -77,55 +69,27 @@ is_same_cluster(const Etcdserverpb__ResponseHeader *header, const char **error)
 	return false;
 }
 
-/* Tries the endpoints in turn.  On failure returns NULL, and *code is RPC_OK if no call has failed. */
-static const Etcdserverpb__RangeResponse *
-read_with_failover(const Etcdserverpb__RangeRequest *request, int *code, const char **error)
-{
-	int64_t deadline = cluster_retry_deadline();
-	bool may_recover = false;
-
-	*code = RPC_OK;
-	for (size_t attempts = 1;; attempts++)
-	{
-		CtlError why = {0};
-
-		ctl.access.connect.response_max = cluster.has_huge_value ? 0 : RESPONSE_BYTES_MAX;
-		if (cluster.client == NULL)
-			cluster.client =
-				ctl_open(ctl.endpoints[cluster.next_endpoint++ % ctl.endpoint_count], &why);
-		if (cluster.client != NULL)
-		{
-			const Etcdserverpb__RangeResponse *reply =
-				ctl_try(cluster.client, &range_method, &request->base, &why);
-
-			*code = reply != NULL ? RPC_OK : why.code;
-			if (reply != NULL)
-				return is_same_cluster(reply->header, error) ? reply : NULL;
-			*error = why.text;
-			cluster_disconnect();
-			if (!why.is_transient)
-				return NULL;
-			may_recover = true;
-		}
-		else if (*code == RPC_OK)
-			*error = why.text;
-		may_recover |= why.is_transient;
-		if (attempts >= ctl.endpoint_count && (!may_recover || client_now() >= deadline))
-			return NULL;
-		ctl_pause();
-	}
-}
-
 /* Lowers request->limit if the response is too large for either side. */
 static const Etcdserverpb__RangeResponse *
-read_page(Etcdserverpb__RangeRequest *request, int *code, const char **error)
+read_page(Etcdserverpb__RangeRequest *request, CtlError *error)
 {
 	for (;;)
 	{
-		const Etcdserverpb__RangeResponse *reply = read_with_failover(request, code, error);
+		const Etcdserverpb__RangeResponse *reply;
 
-		if (*code != RPC_RESOURCE_EXHAUSTED || (request->limit <= 1 && cluster.has_huge_value))
-			return reply;
+		ctl.access.connect.response_max = cluster.has_huge_value ? 0 : RESPONSE_BYTES_MAX;
+		reply = failover_call(&cluster.failover, &range_method, &request->base,
+							  cluster_retry_deadline(), error);
+		if (reply != NULL)
+		{
+			*error = (CtlError){.exit_status = EXIT_ERROR};
+			return is_same_cluster(reply->header, &error->text) ? reply : NULL;
+		}
+		if (cluster.failover.client == NULL || error->code != RPC_RESOURCE_EXHAUSTED ||
+			(request->limit <= 1 && cluster.has_huge_value))
+			return NULL;
+		/* Only a new connection gets another response_max. */
+		failover_drop(&cluster.failover, error);
 		cluster.has_huge_value |= request->limit <= 1;
 		request->limit = Max(request->limit / 8, 1);
 	}
@@ -146,15 +110,13 @@ void
 cluster_identify(Plan *plan)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-	const char *error;
-	int code;
+	CtlError error;
 
 	/* The user may have no permission outside the selection. */
 	request.key = as_binary(plan->ranges[0].key);
 	request.count_only = true;
-	if (read_with_failover(&request, &code, &error) == NULL)
-		ctl_fail(code == RPC_OK && cluster.client == NULL ? EXIT_BAD_CONNECTION : EXIT_ERROR, "%s",
-				 error);
+	if (read_page(&request, &error) == NULL)
+		ctl_fail(error.exit_status, "%s", error.text);
 	plan->cluster_id = cluster.id;
 	plan->revision = cluster.revision;
 }
@@ -164,11 +126,14 @@ cluster_read(Bytes key, int64_t revision, KeyState *state, const char **error)
 {
 	Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
 	const Etcdserverpb__RangeResponse *reply;
+	CtlError why;
 
 	request.key = as_binary(key);
 	request.revision = revision;
-	reply = read_page(&request, &(int){0}, error);
-	if (reply != NULL)
+	reply = read_page(&request, &why);
+	if (reply == NULL)
+		*error = why.text;
+	else
 		*state = reply->n_kvs > 0 ? state_of(reply->kvs[0]) : (KeyState){.key = key};
 	return reply != NULL;
 }
@@ -201,9 +166,8 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 	for (bool more = true; more;)
 	{
 		const void *mark = ctl_mark();
-		const char *error;
-		int code;
-		const Etcdserverpb__RangeResponse *reply = read_page(&request, &code, &error);
+		CtlError error;
+		const Etcdserverpb__RangeResponse *reply = read_page(&request, &error);
 		uint64_t bytes = 0;
 
 		if (reply == NULL)
@@ -213,8 +177,8 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 										   : ": run the command again";
 
 			progress_end(&progress);
-			ctl_fail(EXIT_ERROR, "could not read revision %" PRId64 " (%s)%s", revision, error,
-					 code == RPC_OUT_OF_RANGE ? remedy : "");
+			ctl_fail(EXIT_ERROR, "could not read revision %" PRId64 " (%s)%s", revision, error.text,
+					 error.code == RPC_OUT_OF_RANGE ? remedy : "");
 		}
 		for (size_t i = 0; i < reply->n_kvs; i++)
 		{
@@ -260,7 +224,7 @@ cluster_quota_status(void)
 {
 	Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 	const Etcdserverpb__StatusResponse *status =
-		ctl_try(cluster.client, &status_method, &request.base, &(CtlError){0});
+		ctl_try(cluster.failover.client, &status_method, &request.base, &(CtlError){0});
 
 	return status != NULL && status->dbsizequota != 0 ? status : NULL;
 }
@@ -271,7 +235,7 @@ cluster_times(uint64_t wall_ms)
 	Rusdpb__RevisionTimesRequest request = RUSDPB__REVISION_TIMES_REQUEST__INIT;
 
 	request.at_ms = wall_ms;
-	return ctl_try(cluster.client, &revision_times_method, &request.base, &(CtlError){0});
+	return ctl_try(cluster.failover.client, &revision_times_method, &request.base, &(CtlError){0});
 }
 
 bool
@@ -281,7 +245,7 @@ cluster_is_rusd(void)
 	CtlError error;
 
 	/* This only reads the feature level.  Even a refusal shows that the server has the method. */
-	return ctl_try(cluster.client, &upgrade_method, &request.base, &error) != NULL ||
+	return ctl_try(cluster.failover.client, &upgrade_method, &request.base, &error) != NULL ||
 		   error.code != RPC_UNIMPLEMENTED;
 }
 
@@ -291,7 +255,7 @@ cluster_allows_root_calls(void)
 	Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
 	CtlError error;
 
-	return ctl_try(cluster.client, &user_list_method, &request.base, &error) != NULL ||
+	return ctl_try(cluster.failover.client, &user_list_method, &request.base, &error) != NULL ||
 		   error.code != RPC_PERMISSION_DENIED;
 }
 
@@ -317,7 +281,7 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	const Etcdserverpb__TxnResponse *response;
 	CtlError why = {0};
 
-	Check(cluster.client != NULL);
+	Check(cluster.failover.client != NULL);
 	request.n_compare = request.n_success = count;
 	request.compare = ctl_alloc(count * sizeof(*request.compare));
 	request.success = ctl_alloc(count * sizeof(*request.success));
@@ -329,12 +293,12 @@ cluster_write(const Step *steps, size_t count, const char **error)
 		request.success[i] = batch_operation(as_binary(steps[i].before.key),
 											 key_exists(&steps[i].after) ? &value : NULL);
 	}
-	response = ctl_try(cluster.client, &txn_method, &request.base, &why);
+	response = ctl_try(cluster.failover.client, &txn_method, &request.base, &why);
 	*error = why.text;
 	/* Unknown may be a dropped proposal, or an applied write whose response was lost. */
 	if (response == NULL && (why.is_transient || why.code == RPC_UNKNOWN))
 	{
-		cluster_disconnect();
+		failover_drop(&cluster.failover, &why);
 		return WRITE_UNCERTAIN;
 	}
 	if (response == NULL && why.status == RUSD_NOSPACE)

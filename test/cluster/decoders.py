@@ -12,7 +12,7 @@ import tty
 import pytest
 
 from keyrecovery import Store
-from node import PATIENCE, Node, wait_until
+from node import PATIENCE, Node, standing_still, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -122,14 +122,15 @@ def test_diff(store, tmp_path):
 
 @pytest.mark.parametrize("command", ["watch", "history"])
 def test_slow_decoder_outlasts_the_connection(ctl, program, tmp_path, command):
-    """No ping is answered while a decoder runs.  The command resumes, and shows each change once."""
+    """A stopped process answers no ping.  The command resumes, and shows each change once."""
     with Node(program, ["--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=1s"]) as node:
         store = Store(ctl, node)
         store.fill({b"k%d" % number: b"%d" % number for number in range(5)})
         gated = "--decoder=sh -c 'touch {0}/began; until [ -e {0}/open ]; do sleep 0.1; done; cat'".format(tmp_path)
         with running(store, command, "k", "--prefix", gated, "--command-timeout=10m", *["--rev=1"] * (command == "watch")) as process:
             wait_until((tmp_path / "began").exists, "the decoder")
-            wait_until(lambda: '"Watches" : 1' not in store.run("activity", "-w", "fields").stdout, "the server closes the connection", every=0.5)
+            with standing_still(process.pid):
+                wait_until(lambda: '"Watches" : 1' not in store.run("activity", "-w", "fields").stdout, "the server closes the connection", every=0.5)
             (tmp_path / "open").touch()
             store.client.put(b"k5", b"5")
             shown = lines(process, 6 * 3).splitlines()

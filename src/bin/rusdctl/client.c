@@ -3,19 +3,24 @@
  *	  gRPC calls with protobuf messages on one connection, with deadlines and keepalive pings.
  *
  * net/link.c implements HTTP/2 and gRPC framing.  Every wait has a deadline, so a slow server
- * cannot keep a command beyond its timeout.
+ * cannot keep a command beyond its timeout.  While the command is busy or blocked, a background thread
+ * answers the server's pings [ctl-21].
  *
  * src/bin/rusdctl/client.c
  */
 #include "rusd_fe.h"
 
+#include "base/port/forbidden.h"
+#include "base/port/thread.h"
 #include "network/net/grpc_frame.h"
 #include "rpc.h"
 
 #define DEADLINE_EXCEEDED "context deadline exceeded" /* Go's text, which scripts may match */
 /* As in etcdctl.  etcd closes the connection of a client that pings more often than every 5 s. */
 #define KEEPALIVE_MIN_NS 10000000000
-#define NEVER (INT64_MAX / 2) /* a duration that can be added to a time */
+#define NEVER (INT64_MAX / 2)      /* a duration that can be added to a time */
+#define BACKGROUND_INTERVAL_MS 100 /* far below any useful --grpc-keepalive-timeout */
+#define BACKGROUND_READS_MAX 256   /* per interval, so that no server can keep the mutex locked */
 
 struct Client
 {
@@ -29,6 +34,9 @@ struct Client
 	int64_t keepalive_due; /* when to send a ping, or to give up on the last one */
 	bool is_pinged;        /* nothing has arrived since that ping */
 	int lost;              /* RPC_OK, or the status of all calls; connection.error has its text */
+	pthread_mutex_t mutex; /* recursive; see LOCKED() */
+	bool has_news;         /* the background thread has received something since client_wait() */
+	Client *next;          /* in `clients` */
 };
 
 struct Rpc
@@ -38,6 +46,21 @@ struct Rpc
 	LinkCall *call;
 	int64_t deadline; /* INT64_MAX if there is none */
 };
+
+/* The established connections.  The background thread holds this mutex whenever it is awake. */
+static Client *clients;
+static pthread_mutex_t clients_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void
+unlock_scope(pthread_mutex_t **mutex)
+{
+	pthread_mutex_unlock(*mutex);
+}
+
+/* Keeps the background thread away until the end of the block. */
+#define LOCKED(mutex)                                                                              \
+	[[gnu::cleanup(unlock_scope), maybe_unused]] pthread_mutex_t *locked = (mutex);                \
+	pthread_mutex_lock(locked)
 
 /* ==== the connection ==== */
 
@@ -87,8 +110,9 @@ keepalive_expired(Client *c)
 	c->keepalive_due = client_now() + Min(Max(c->options->keepalive_timeout, 0), NEVER);
 }
 
-void
-client_wait(Client *c, struct pollfd *others, size_t other_count, int64_t deadline)
+/* Returns whether something has arrived. */
+static bool
+client_exchange(Client *c, struct pollfd *others, size_t other_count, int64_t deadline)
 {
 	while (c->lost == RPC_OK)
 	{
@@ -115,8 +139,18 @@ client_wait(Client *c, struct pollfd *others, size_t other_count, int64_t deadli
 		}
 		else if (status != RUSD_TIMEOUT && status != RUSD_STOPPED)
 			lose_connection(c, status);
-		break;
+		return status == RUSD_OK;
 	}
+	return false;
+}
+
+void
+client_wait(Client *c, struct pollfd *others, size_t other_count, int64_t deadline)
+{
+	LOCKED(&c->mutex);
+
+	(void) client_exchange(c, others, other_count, c->has_news ? 0 : deadline);
+	c->has_news = false;
 	/* If poll() fails, nothing counts as ready, and the caller calls again. */
 	if (other_count > 0 && poll(others, other_count, 0) < 0)
 		for (size_t i = 0; i < other_count; i++)
@@ -126,8 +160,90 @@ client_wait(Client *c, struct pollfd *others, size_t other_count, int64_t deadli
 bool
 client_is_lost(Client *c)
 {
+	LOCKED(&c->mutex);
+
 	client_wait(c, NULL, 0, 0);
 	return c->lost != RPC_OK;
+}
+
+/* Responses only wait in their calls, where flow control limits them. */
+static void *
+background_main(void *)
+{
+	for (;;)
+	{
+		(void) poll(NULL, 0, BACKGROUND_INTERVAL_MS);
+		LOCKED(&clients_mutex);
+
+		for (Client *c = clients; c != NULL; c = c->next)
+		{
+			if (pthread_mutex_trylock(&c->mutex) != 0)
+				continue;
+			for (int i = 0; i < BACKGROUND_READS_MAX && client_exchange(c, NULL, 0, 0); i++)
+				c->has_news = true;
+			pthread_mutex_unlock(&c->mutex);
+		}
+	}
+	return NULL;
+}
+
+static void
+background_pause(void)
+{
+	pthread_mutex_lock(&clients_mutex);
+}
+
+static void
+background_resume(void)
+{
+	pthread_mutex_unlock(&clients_mutex);
+}
+
+/*
+ * The thread must not be inside OpenSSL during fork() or exit().  Children get no thread.  At a PID
+ * limit there is none either, and pings are answered only in client_wait().
+ */
+static void
+background_start(void)
+{
+	static Thread thread;
+
+	forbidden_calls_hide();
+	if (pthread_atfork(background_pause, background_resume, background_resume) == 0 &&
+		atexit(client_hand_over) == 0)
+		(void) !thread_start(&thread, 1 << 20, 0, background_main, NULL);
+}
+
+void
+client_hand_over(void)
+{
+	LOCKED(&clients_mutex);
+
+	clients = NULL;
+}
+
+static void
+client_register(Client *c)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	pthread_once(&once, background_start);
+	LOCKED(&clients_mutex);
+	c->next = clients;
+	clients = c;
+}
+
+static void
+client_unregister(const Client *c)
+{
+	LOCKED(&clients_mutex);
+
+	for (Client **at = &clients; *at != NULL; at = &(*at)->next)
+		if (*at == c)
+		{
+			*at = c->next;
+			break;
+		}
 }
 
 /*
@@ -171,6 +287,7 @@ client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, b
 	if (c == NULL)
 		return NULL;
 	c->options = options;
+	c->mutex = (pthread_mutex_t) PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
 	conn = &c->connection;
 	if (!connection_resolve(conn, endpoint, options->tls, deadline))
 		*error = error_text("%s", conn->error);
@@ -185,6 +302,7 @@ client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, b
 			free(*error);
 			*error = NULL;
 			*is_transient = false;
+			client_register(c);
 			return c;
 		}
 		*wrong_protocol |= is_open ? c->lost != RPC_OK : conn->connect_errno == 0;
@@ -205,6 +323,7 @@ client_close(Client *c)
 {
 	if (c == NULL)
 		return;
+	client_unregister(c);
 	if (c->link != NULL)
 	{
 		/* Sends pending cancellations, as far as the socket takes them at once. */
@@ -238,6 +357,8 @@ client_want_whole_history(Client *c)
 void
 client_set_token(Client *c, const char *token)
 {
+	LOCKED(&c->mutex);
+
 	free(c->token);
 	c->token = token != NULL ? strdup(token) : NULL;
 	if (token != NULL && c->token == NULL)
@@ -253,6 +374,7 @@ client_set_token(Client *c, const char *token)
 static Rpc *
 rpc_begin(Client *c, const RpcMethod *method, int64_t timeout_ns)
 {
+	LOCKED(&c->mutex);
 	Rpc *rpc = malloc(sizeof(*rpc));
 	NetLinkField fields[5] = {{"user-agent", "rusdctl/" RUSD_VERSION_STRING}};
 	uint32_t count = 1;
@@ -289,6 +411,7 @@ rpc_open(Client *client, const RpcMethod *method)
 void
 rpc_send(Rpc *rpc, const ProtobufCMessage *request)
 {
+	LOCKED(&rpc->client->mutex);
 	uint8_t *space = link_call_append(rpc->call, protobuf_c_message_get_packed_size(request));
 
 	if (space != NULL)
@@ -298,12 +421,14 @@ rpc_send(Rpc *rpc, const ProtobufCMessage *request)
 void
 rpc_finish(Rpc *rpc)
 {
+	LOCKED(&rpc->client->mutex);
 	link_call_finish(rpc->call);
 }
 
 ProtobufCMessage *
 rpc_next_message(Rpc *rpc)
 {
+	LOCKED(&rpc->client->mutex);
 	ProtobufCMessage *response;
 	Bytes packed;
 
@@ -319,6 +444,7 @@ rpc_next_message(Rpc *rpc)
 bool
 rpc_ended(Rpc *rpc, int *code, const char **why)
 {
+	LOCKED(&rpc->client->mutex);
 	const Client *c = rpc->client;
 	LinkCallResult result = {.code = c->lost, .text = c->connection.error};
 
@@ -337,8 +463,10 @@ rpc_ended(Rpc *rpc, int *code, const char **why)
 void
 rpc_close(Rpc *rpc)
 {
-	if (rpc != NULL)
-		link_call_close(rpc->call);
+	if (rpc == NULL)
+		return;
+	LOCKED(&rpc->client->mutex);
+	link_call_close(rpc->call);
 	free(rpc);
 }
 
@@ -347,6 +475,7 @@ rpc_close(Rpc *rpc)
 Rpc *
 client_send(Client *c, const RpcMethod *method, const ProtobufCMessage *request, int64_t timeout_ns)
 {
+	LOCKED(&c->mutex);
 	Rpc *rpc = rpc_begin(c, method, Max(timeout_ns, 1));
 
 	if (rpc == NULL)
@@ -371,6 +500,7 @@ client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
 	*reply = NULL;
 	if (rpc == NULL)
 		return code;
+	LOCKED(&rpc->client->mutex);
 	while (!rpc_ended(rpc, &code, &why))
 	{
 		if (link_call_has_response(rpc->call))

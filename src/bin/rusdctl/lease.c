@@ -443,6 +443,9 @@ static bool
 tell_result(const Etcdserverpb__LeaseKeepAliveResponse *reply, int64_t until)
 {
 	(void) until;
+	/* As etcdctl does, drop a line rather than lose the lease to a reader that has stalled. */
+	if (reply->ttl > 0 && !once && poll(&(struct pollfd){STDOUT_FILENO, POLLOUT}, 1, 0) == 0)
+		return true;
 	if (reply->ttl > 0)
 	{
 		print_lease(reply->header,

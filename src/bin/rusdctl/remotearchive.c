@@ -117,6 +117,7 @@ remote_archive_supervise(const Archive *archive)
 	sigaddset(&signals, SIGTERM);
 	(void) sigprocmask(SIG_BLOCK, &signals, &before);
 	(void) fflush(NULL);
+	client_hand_over();
 	child = fork_process(DIES_WITH_PARENT);
 	if (child == 0)
 	{

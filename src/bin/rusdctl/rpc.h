@@ -53,6 +53,9 @@ extern Client *client_open(const char *endpoint, ConnectOptions *options, int64_
 /* Closes the connection.  The caller must have closed all calls on it, by rpc_close(). */
 extern void client_close(Client *client);
 
+/* Call it before forking a child that continues to use the open connections [ctl-21]. */
+extern void client_hand_over(void);
+
 /* Returns whether the connection has ended.  Does not wait. */
 extern bool client_is_lost(Client *client);
 

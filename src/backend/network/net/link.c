@@ -5,9 +5,9 @@
  * A peer link has one stream, whose events go to handlers.  A client has any number of calls, which
  * buffer their responses until it takes them.
  *
- * HTTP/2 never holds the sender back, because the receive windows are as large as they can be.  A
- * process that cannot take more messages stops reading its socket, and then TCP holds the sender
- * back.
+ * On a peer link, HTTP/2 never holds the sender back, because the receive windows are as large as
+ * they can be.  A process that cannot take more messages stops reading its socket, and then TCP holds
+ * the sender back.  A client keeps reading, to answer pings, so its calls have smaller windows.
  *
  * The queued messages of a stream lie in one buffer.  nghttp2 moves them into the output, in DATA
  * frames as large as the other side accepts.
@@ -31,6 +31,8 @@
 /* A larger send queue is freed whenever it becomes empty. */
 #define QUEUE_KEPT (4 * 1024 * 1024)
 #define WINDOW ((int32_t) 1 << 30)
+/* Limits a call's unread responses.  Linux's default TCP buffers keep no more in flight. */
+#define CALL_WINDOW (8 << 20)
 /*
  * If more control frames than this wait, the connection ends, because the other side does not read
  * them.
@@ -69,6 +71,7 @@ struct LinkCall
 	char *text;    /* the message of that status, or NULL */
 	/* A link's own stream does not use the rest. */
 	ByteQueue responses;
+	size_t withheld; /* received bytes that still count against the window */
 	bool has_ended;
 	bool has_failed; /* the status is a local error */
 	bool is_reset;
@@ -371,6 +374,17 @@ call_end(LinkCall *call, uint32_t reset)
 	}
 }
 
+/* Without a whole response to take, the window must stay open, because one may be larger. */
+static int
+call_open_window(LinkCall *call)
+{
+	size_t kept = link_call_has_response(call) ? queue_length(&call->responses) : 0;
+	size_t released = call->withheld - Min(call->withheld, kept);
+
+	call->withheld -= released;
+	return call->id != 0 ? nghttp2_session_consume_stream(call->link->ng, call->id, released) : 0;
+}
+
 static void
 call_buffer_data(LinkCall *call, const uint8_t *data, size_t length)
 {
@@ -559,10 +573,17 @@ link_on_data_chunk(nghttp2_session *ng, uint8_t flags, int32_t stream_id, const 
 	NetLink *link = arg;
 	LinkCall *call = call_of_stream(link, stream_id);
 
-	(void) ng;
 	(void) flags;
 	if (call != NULL && call != &link->own)
+	{
 		call_buffer_data(call, data, length);
+		call->withheld += length;
+		return nghttp2_session_consume_connection(ng, length) == 0 && call_open_window(call) == 0
+				   ? 0
+				   : NGHTTP2_ERR_CALLBACK_FAILURE;
+	}
+	if (nghttp2_session_consume(ng, stream_id, length) != 0)
+		return NGHTTP2_ERR_CALLBACK_FAILURE;
 	while (length > 0 && call == &link->own && !link->has_ended && !link->malformed)
 	{
 		size_t part;
@@ -650,6 +671,7 @@ create(const NetLinkHandlers *handlers, uint32_t message_max, bool dials, NetLin
 		link->dials = dials;
 		link->own = (LinkCall){.link = link, .grpc_code = -1};
 		h2_disable_glitch_limit(option);
+		nghttp2_option_set_no_auto_window_update(option, 1);
 		made = dials ? nghttp2_session_client_new2(&link->ng, callbacks, link, option)
 					 : nghttp2_session_server_new2(&link->ng, callbacks, link, option);
 	}
@@ -851,11 +873,15 @@ net_link_is_closed(const NetLink *link)
 LinkCall *
 link_call_open(NetLink *link, const char *path, const NetLinkField *fields, uint32_t count)
 {
-	LinkCall *call = malloc(sizeof(*call));
+	const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, CALL_WINDOW};
+	LinkCall *call;
 	int32_t id;
 
 	Assert(link->authority != NULL);
-	if (call == NULL)
+	/* Before its first call, the connection could still have become a peer link. */
+	if ((nghttp2_session_get_next_stream_id(link->ng) == 1 &&
+		 nghttp2_submit_settings(link->ng, NGHTTP2_FLAG_NONE, &window, 1) != 0) ||
+		(call = malloc(sizeof(*call))) == NULL)
 		return NULL;
 	id = submit_request(link, link->authority, path, fields, count, call);
 	*call = (LinkCall){.link = link, .id = Max(id, 0), .grpc_code = -1};
@@ -897,6 +923,8 @@ link_call_next(LinkCall *call, Bytes *message)
 	call->responses.begin += GRPC_PREFIX_BYTES + message->length;
 	if (prefix[0] != 0)
 		link_call_fail(call, CODE_INTERNAL, "the response is compressed, which was not requested");
+	else if (call_open_window(call) != 0)
+		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "out of memory");
 	return prefix[0] == 0;
 }
 

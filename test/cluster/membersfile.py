@@ -44,11 +44,11 @@ class FilePods(Pods):
     def listed(self, size):
         return ",".join("%s=%s" % (m.name, self.url(m)) for m in self.all[:size])
 
-    def deliver(self, *members, text=None):
+    def deliver(self, *members, text=None, encoding="utf-8"):
         """Swaps a symbolic link, as the kubelet does."""
         for m in members:
             version = tempfile.mkdtemp(dir=m.directory)
-            with open(os.path.join(version, "list"), "w") as file:
+            with open(os.path.join(version, "list"), "w", encoding=encoding) as file:
                 file.write(self.listed(self.size).replace(",", "\n") + "\n" if text is None else text)
             os.symlink(version, os.path.join(m.directory, "..new"))
             os.replace(os.path.join(m.directory, "..new"), os.path.join(m.directory, "..data"))
@@ -182,6 +182,9 @@ def test_edited_files(options):
         for line, prefix in enumerate((";", "// ", "- ", "\u00a0", ",#"), 2):
             pods.deliver(first, text=entries[0] + "\n" * (line - 1) + prefix + entries[1])
             first.tells("line %d: expected name=value" % line, "%r is not reported" % prefix)
+        for member, encoding in zip(pods.all, ("utf-16", "utf-16-le", "utf-16-be")):
+            pods.deliver(member, text="# voters\n" + entries[0], encoding=encoding)
+            member.tells("save the file as UTF-8", "%s is not reported" % encoding)
         pods.deliver(*pods.all, text="\ufeff# voters, a=b\r\n  %s # stays\r\n#%s\r\n\t# %s\r\n" % (entries[0].replace("=", " = "), *entries[1:]))
         pods.size = 1
         pods.settle()

@@ -13,13 +13,15 @@ extern int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static char text[TEXT_DECODED_MAX(TEXT_FILE_MAX)];
+	static char text[TEXT_FILE_MAX + 1];
 	char error[CONFIG_ERROR_SIZE];
 
 	if (size > TEXT_FILE_MAX)
 		return 0;
 	params_set_defaults(&config);
-	if (config_file_parse(text, text_decode((const char *) data, size, text), error))
+	memcpy(text, data, size);
+	text[size] = '\0';
+	if (config_file_parse(text, size, error))
 		(void) config_check(&config, error);
 	else
 		Check(error[0] != '\0');

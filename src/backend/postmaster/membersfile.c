@@ -50,9 +50,8 @@ static bool
 members_file_read(char list[DECLARED_BYTES], char error[TEXT_ERROR_SIZE])
 {
 	char reason[TEXT_ERROR_SIZE];
-	size_t length;
 	/* [pm-1] Opening a FIFO would block. */
-	char *text = text_read(config.members_file, false, &length, error), *rest = text;
+	char *text = text_read_lines(config.members_file, false, error), *rest = text;
 	bool is_valid = text != NULL;
 
 	list[0] = '\0';

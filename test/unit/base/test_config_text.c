@@ -88,14 +88,65 @@ files_of_any_editor_say_the_same(void **state)
 	sample_is_understood(text, with_line_ends(" \t \n", text));
 	(void) snprintf(text, sizeof(text), "\xef\xbb\xbf%s", sample);
 	sample_is_understood(text, length + 3);
-	for (int form = 0; form < 4; form++)
-		sample_is_understood(text, as_utf16(form & 1, form & 2, (uint8_t *) text));
-	/* Bytes of an old code page in a comment. */
-	(void) snprintf(text, sizeof(text),
-					"# Gr\xf6\xdf"
-					"e\x80 \x01\n%s",
-					sample);
+	(void) snprintf(text, sizeof(text), "\ufeff\ufeff%s", strchr(sample, '\n') + 1);
 	sample_is_understood(text, strlen(text));
+	for (int big = 0; big < 2; big++)
+		sample_is_understood(text, as_utf16(big, true, (uint8_t *) text));
+	/* Two marks, as after iconv; then "y: 1" and "name: b". */
+	write_config("\xff\xfe\xff\xfey\0:\0 \0001\0\n\0n\0a\0m\0e\0:\0 \0b\0", 28);
+	accepted(config_argument);
+	assert_string_equal(config.name, "b");
+}
+
+static void
+bytes_are_refused(const void *bytes, size_t length, const char *reason)
+{
+	char want[400];
+
+	write_config(bytes, length);
+	(void) snprintf(want, sizeof(want), "%s: %s", config_path, reason);
+	refused(config_argument, want);
+}
+
+#define AS_UTF8 " (save the file as UTF-8 text)"
+
+static void
+other_encodings_are_refused_with_the_line(void **state)
+{
+	static char text[100000];
+	size_t length;
+
+	(void) state;
+	for (int big = 0; big < 2; big++)
+		bytes_are_refused(text, as_utf16(big, false, (uint8_t *) text),
+						  "line 1: control characters are not allowed" AS_UTF8);
+	file_refused("name: a\ndata-dir: /Gr\xf6sse\n", "line 2: invalid trailing UTF-8 octet" AS_UTF8);
+	file_refused("name: a\r\n\r\n# caf\xe9 au lait\r\n",
+				 "line 3: invalid trailing UTF-8 octet" AS_UTF8);
+	file_refused("name: a\r\r\x1a", "line 3: control characters are not allowed" AS_UTF8);
+	/* U+4E0A contains the byte of a line end. */
+	bytes_are_refused("\xff\xfe#\0\x0a\x4e\n\0\0\xdc", 10,
+					  "line 2: unexpected low surrogate area" AS_UTF8);
+	/* Beyond libyaml's first buffer, and in a document whose syntax errors are ignored. */
+	length = (size_t) sprintf(text, "name: a\n---\nb: c\n");
+	for (int i = 0; i < 9000; i++)
+		length += (size_t) sprintf(text + length, "# more\r\n");
+	text[length++] = '\xff';
+	bytes_are_refused(text, length, "line 9004: invalid leading UTF-8 octet" AS_UTF8);
+}
+
+/* Neither a mark nor a line end that libyaml accepts is blamed for a syntax error. */
+static void
+syntax_errors_name_only_their_cause(void **state)
+{
+	(void) state;
+	file_refused("\ufeffname: a\r\n- b\r\n",
+				 "line 2: did not find expected key while parsing a block mapping");
+	bytes_are_refused("\xff\xfe]\0", 4,
+					  "line 1: did not find expected node content while parsing a block node");
+	file_refused("name: a\n\ufeffdata-dir: /a\n",
+				 "line 2: did not find expected key while parsing a block mapping; found an "
+				 "invisible character (U+FEFF) instead of a plain one");
 }
 
 static void
@@ -129,8 +180,7 @@ what_editors_put_there_is_named(void **state)
 				  "cert-auth\", which may affect access control: did you mean "
 				  "\"client-transport-security.client-cert-auth\"? Found a typographic dash "
 				  "(U+2013) instead of a plain one");
-	file_refused("name: a\ndata-dir: /Gr\xf6\xdf"
-				 "e\n",
+	file_refused("name: a\ndata-dir: /Gr\ufffde\n",
 				 "line 2: \"data-dir\" has an invalid UTF-8 byte (save the file as UTF-8)");
 	/* The message does not blame a quote that stands in a comment. */
 	file_refused("name: \"a # it\xe2\x80\x99s\n",
@@ -142,49 +192,6 @@ what_editors_put_there_is_named(void **state)
 									 "a\xe2\x80\x9d");
 	assert_string_equal(config.data_dir, " /a ");
 	file_accepted("name: it\xe2\x80\x99s\xe2\x80\x93me\n");
-}
-
-/* Checks the decoder alone.  Invalid bytes become U+FFFD, one for at most three bytes. */
-static void
-bytes_become_text(void **state)
-{
-	static const struct
-	{
-		const char *bytes;
-		size_t length;
-		const char *text;
-	} cases[] = {
-		{"", 0, ""},
-		{"a", 1, "a"},
-		{"\xef\xbb\xbf", 3, ""},
-		{"\r", 1, "\n"},
-		{"\r\n\r\r\n\n", 6, "\n\n\n\n"},
-		{"\x80\xc1\xf5", 3, "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"},
-		{"\xc0\xaf", 2, "\xef\xbf\xbd\xef\xbf\xbd"},                 /* two bytes for '/' */
-		{"\xe0\x80\xaf", 3, "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"}, /* three */
-		{"\xed\xa0\x80", 3, "\xef\xbf\xbd"},                         /* half of a pair */
-		{"\xf4\x90\x80\x80", 4, "\xef\xbf\xbd"},                     /* beyond Unicode */
-		{"\xe2\x82", 2, "\xef\xbf\xbd\xef\xbf\xbd"},                 /* cut off */
-		{"a\x7f\x1b", 3, "a\xef\xbf\xbd\xef\xbf\xbd"},
-		{"\xff\xfe\x3d\xd8"
-		 "a\0",
-		 6,
-		 "\xef\xbf\xbd"
-		 "a"}, /* UTF-16: half of a pair */
-		{"\xff\xfe"
-		 "a",
-		 3, "\xef\xbf\xbd"}, /* and half of a character */
-	};
-
-	(void) state;
-	for (size_t i = 0; i < lengthof(cases); i++)
-	{
-		char text[TEXT_DECODED_MAX(8)];
-		size_t length = text_decode(cases[i].bytes, cases[i].length, text);
-
-		assert_int_equal(length, strlen(cases[i].text));
-		assert_string_equal(text, cases[i].text);
-	}
 }
 
 /* ---- flags and variables ---- */
@@ -299,13 +306,15 @@ flags_are_read_like_variables(void **state)
 						   "with Unix line endings)");
 }
 
+#define NOT_UTF8 "; found an invalid UTF-8 byte (save the file as UTF-8)"
+
 /* For the file of --config-reload. */
 static void
 lines_of_the_reload_file_are_read_alike(void **state)
 {
 	static const char *const texts[] = {"log-level=error", "\xef\xbb\xbflog-level=error\r\n",
-										" log-level = error \t\n",
-										"# G\xf6thes\rlog-level=error\r"};
+										" log-level = error \t\n", "# G\xf6thes\rlog-level=error\r",
+										"\ufeff# one file\n\ufefflog-level=error # \x01\xff\r\n"};
 	char arguments[200];
 
 	(void) state;
@@ -316,6 +325,21 @@ lines_of_the_reload_file_are_read_alike(void **state)
 		accepted(arguments);
 		assert_string_equal(config.log_level, "error");
 	}
+	write_config("# \0\nlog-level=error", 19);
+	accepted(arguments);
+	assert_string_equal(config.log_level, "error");
+	/* UTF-16 with and without a mark, and after a comment.  A NUL must not end the file. */
+	write_config("\xff\xfel\0=\0", 6);
+	refused(arguments, "expected name=value: \ufffd\ufffdl\ufffd" NOT_UTF8);
+	write_config("\0l\0=", 4);
+	refused(arguments, "expected name=value: \ufffdl\ufffd" NOT_UTF8);
+	write_config("#\0\n\0l\0=\0", 8);
+	refused(arguments, "expected name=value: \ufffdl\ufffd" NOT_UTF8);
+	write_config("log-level=warn\0x\n", 17);
+	refused(arguments, "expected name=value: log-level" NOT_UTF8);
+	write_config("log-level=\u201cwarn\u201d\n", 21);
+	refused(arguments, "expected name=value: log-level; found a typographic quote (U+201C) instead "
+					   "of a plain one");
 	write_config("warning-apply-duration=\"1\"\n", 27);
 	refused(arguments, "invalid value for warning-apply-duration: parse error: a duration needs a "
 					   "unit, as in 30s or 1h30m");
@@ -332,7 +356,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		file_test(files_of_any_editor_say_the_same),
 		file_test(what_editors_put_there_is_named),
-		cmocka_unit_test(bytes_become_text),
+		file_test(other_encodings_are_refused_with_the_line),
+		file_test(syntax_errors_name_only_their_cause),
 		file_test(quotes_and_blanks_around_variables_are_left_out),
 		file_test(what_only_looks_like_a_quote_is_refused_around_variables),
 		file_test(flags_are_read_like_variables),

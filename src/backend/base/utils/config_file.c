@@ -760,7 +760,7 @@ config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]
 	root = fine ? tree.root : NULL;
 	if (root != NULL && root->kind != NODE_MAP && root->kind != NODE_NULL)
 	{
-		const char *odd = root->kind == NODE_TEXT ? text_oddity(text, strlen(text), name) : NULL;
+		const char *odd = text_oddity(root->text, root->length, name);
 
 		fine = refuse_line(error, (size_t) root->line,
 						   "the file must be a mapping of names to values, but is %s%s%s",

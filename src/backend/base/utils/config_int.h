@@ -154,25 +154,20 @@ extern const char *config_keep_text(const char *text);
 /* Like config_keep_text(), for a formatted text. */
 printf_like(1, 2) extern const char *config_keep_formatted(const char *format, ...);
 #define TEXT_FILE_MAX (1024 * 1024)
-/*
- * The buffer of text_decode() must have this size for `bytes` bytes.  That includes the NUL at the
- * end.
- */
-#define TEXT_DECODED_MAX(bytes) (3 * (bytes) + 1)
 #define ODDITY_SIZE 96
 
-/* Turns UTF-8 or UTF-16 into UTF-8 without a byte order mark, and all line ends into '\n'. */
-extern size_t text_decode(const char *bytes, size_t length, char *text);
+/* Like text_read_lines(), but returns the bytes unchanged, with a NUL after them. */
+extern char *text_read(const char *path, bool may_block, size_t *length,
+					   char error[TEXT_ERROR_SIZE]);
+/* Returns the length of the UTF-8 byte order marks with which the text begins. */
+extern size_t text_marks_length(const char *text);
 /*
  * Describes the first character that only looks like ASCII, such as a curly quote.  Returns NULL if
  * there is none.
  */
 extern const char *text_oddity(const char *text, size_t length, char name[ODDITY_SIZE]);
-/*
- * Describes bytes that text_decode() has not recognised as text.  Returns NULL if there are none.
- */
+/* Describes bytes that are not UTF-8.  Returns NULL if there are none. */
 extern const char *text_damage(const char *text);
-extern bool text_is_utf8(const char *text);
 /*
  * Describes a character at the beginning or end of a value that only looks like a blank or a quote.
  * Returns NULL if there is none.
@@ -218,10 +213,7 @@ extern const Param *param_meant(const char *name, size_t length);
 extern const char *key_of_flag(const char *flag);
 /* Sets all parameters that are in the file.  On failure `error` has file, line and reason. */
 extern bool config_file_read(const char *path, char error[CONFIG_ERROR_SIZE]);
-/*
- * Like config_file_read(), but reads a text that text_decode() has returned.  `error` does not name
- * a file.
- */
+/* Like config_file_read(), for what text_read() has returned.  `error` does not name the file. */
 extern bool config_file_parse(const char *text, size_t length, char error[CONFIG_ERROR_SIZE]);
 /* Logs that the file was used, and which of its keys were ignored. */
 extern void config_file_announce(const char *path);
@@ -343,7 +335,7 @@ typedef struct Tree
 	int others_line;    /* the line where they begin, or 0 if there are none */
 } Tree;
 
-/* Reads a text that text_decode() has returned.  The tree is allocated in the arena. */
+/* Reads what text_read() has returned.  The tree is allocated in the arena. */
 extern bool tree_read(const char *text, size_t length, Arena *arena, Tree *tree,
 					  char error[CONFIG_ERROR_SIZE]);
 extern const char *node_kind_name(NodeKind kind);

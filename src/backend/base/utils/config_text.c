@@ -1,6 +1,6 @@
 /*
  * config_text.c
- *	  Decodes text files, and finds characters in them that look right to people but are wrong.
+ *	  Reads text files, and finds characters in them that look right to people but are wrong.
  *
  * Editors put byte order marks, other line ends, curly quotes and long dashes into files.  Programs
  * that read a file of variables may leave quotes and carriage returns in the values.
@@ -23,100 +23,7 @@
 #define BYTE_ORDER_MARK 0xfeff
 #define REPLACEMENT 0xfffd /* stands for bytes that are not a character */
 
-/* ---- any encoding into UTF-8 ---- */
-
-typedef struct Source
-{
-	const uint8_t *at;
-	const uint8_t *end;
-	int high; /* for UTF-16: which byte of each pair is the high one, 0 or 1; for UTF-8: -1 */
-} Source;
-
-static uint32_t
-next_utf8(Source *source)
-{
-	/*
-	 * least[n] is the smallest code that needs n more bytes after the first byte.  It is an error
-	 * to write a smaller code with so many bytes.
-	 */
-	static const uint32_t least[] = {0, 0x80, 0x800, 0x10000};
-	uint8_t first = *source->at++;
-	int more = first < 0x80 ? 0 : first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-	uint32_t code = more == 0 ? first : first & (0x3fU >> more);
-
-	if ((first >= 0x80 && first < 0xc2) || first > 0xf4 || source->end - source->at < more)
-		return REPLACEMENT;
-	for (int i = 0; i < more; i++)
-	{
-		if ((source->at[i] & 0xc0) != 0x80)
-			return REPLACEMENT;
-		code = code << 6 | (source->at[i] & 0x3f);
-	}
-	if (code < least[more])
-		return REPLACEMENT;
-	source->at += more;
-	return code;
-}
-
-static uint32_t
-next_utf16(Source *source)
-{
-	uint32_t units[2] = {0};
-	ssize_t left = source->end - source->at;
-
-	if (left < 2)
-	{
-		source->at = source->end;
-		return REPLACEMENT;
-	}
-	for (int i = 0; i < 2 && left >= 2 * (i + 1); i++)
-		units[i] =
-			(uint32_t) source->at[2 * i + source->high] << 8 | source->at[2 * i + 1 - source->high];
-	source->at += 2;
-	if (units[0] < 0xd800 || units[0] > 0xdbff || left < 4)
-		return units[0];
-	if (units[1] < 0xdc00 || units[1] > 0xdfff)
-		return REPLACEMENT;
-	source->at += 2;
-	return 0x10000 + ((units[0] - 0xd800) << 10) + (units[1] - 0xdc00);
-}
-
-size_t
-text_decode(const char *bytes, size_t length, char *text)
-{
-	const uint8_t *b = (const uint8_t *) bytes;
-	Source source = {.at = b, .end = b + length, .high = -1};
-	char *out = text;
-	bool returned = false;
-
-	/*
-	 * If there is no byte order mark, this assumes that the first character is ASCII.  In UTF-16, one
-	 * of the two bytes of such a character is 0.
-	 */
-	if (length >= 2 && ((b[0] == 0xff && b[1] == 0xfe) || (b[0] != 0 && b[1] == 0)))
-		source.high = 1;
-	else if (length >= 2 && ((b[0] == 0xfe && b[1] == 0xff) || (b[0] == 0 && b[1] != 0)))
-		source.high = 0;
-	while (source.at < source.end)
-	{
-		uint32_t code = source.high < 0 ? next_utf8(&source) : next_utf16(&source);
-		bool ends = code == '\n' && returned;
-
-		returned = code == '\r';
-		if (code == BYTE_ORDER_MARK || ends)
-			continue;
-		if (returned)
-			code = '\n';
-		/* Control characters, single surrogates, and codes that Unicode does not have are no text. */
-		if ((code < 0x20 && code != '\t' && code != '\n') || (code >= 0x7f && code < 0xa0) ||
-			(code >= 0xd800 && code < 0xe000) || code == 0xfffe || code == 0xffff ||
-			code >= 0x110000)
-			code = REPLACEMENT;
-		out += utf8_put((uint8_t *) out, code);
-	}
-	*out = '\0';
-	return (size_t) (out - text);
-}
+/* ---- files ---- */
 
 /* Reads one byte more than TEXT_FILE_MAX if there is one.  Returns why it failed, or NULL. */
 static const char *
@@ -141,32 +48,58 @@ char *
 text_read(const char *path, bool may_block, size_t *length, char error[TEXT_ERROR_SIZE])
 {
 	int file = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC | (may_block ? 0 : O_NONBLOCK));
-	char *bytes, *text = NULL;
 	const char *why;
-	size_t got = 0;
+	char *bytes;
 
+	*length = 0;
 	if (file < 0)
 	{
 		(void) snprintf(error, TEXT_ERROR_SIZE, "could not open %.700s: %s", path, strerror(errno));
 		return NULL;
 	}
 	bytes = malloc(TEXT_FILE_MAX + 1);
-	why = bytes != NULL ? read_bytes(file, may_block, bytes, &got) : "out of memory";
+	why = bytes != NULL ? read_bytes(file, may_block, bytes, length) : "out of memory";
 	(void) close(file);
+	if (why == NULL && *length <= TEXT_FILE_MAX)
+	{
+		bytes[*length] = '\0';
+		return bytes;
+	}
 	if (why != NULL)
 		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: could not be read: %s", path, why);
-	else if (got > TEXT_FILE_MAX)
+	else
 		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: file is larger than %d bytes", path,
 						TEXT_FILE_MAX);
-	else if ((text = malloc(TEXT_DECODED_MAX(got))) == NULL)
-		(void) snprintf(error, TEXT_ERROR_SIZE, "%.700s: out of memory", path);
-	else
-		*length = text_decode(bytes, got, text);
 	free(bytes);
-	return text;
+	return NULL;
+}
+
+size_t
+text_marks_length(const char *text)
+{
+	size_t length = 0;
+
+	while (strncmp(text + length, "\ufeff", strlen("\ufeff")) == 0)
+		length += strlen("\ufeff");
+	return length;
 }
 
 /* ---- NAME=VALUE lines ---- */
+
+char *
+text_read_lines(const char *path, bool may_block, char error[TEXT_ERROR_SIZE])
+{
+	size_t length;
+	char *text = text_read(path, may_block, &length, error);
+
+	/* A NUL would end the text.  Like other control bytes, it becomes one that only comments allow. */
+	for (size_t i = 0; text != NULL && i < length; i++)
+		if (text[i] == '\r')
+			text[i] = text[i + 1] == '\n' ? ' ' : '\n';
+		else if (iscntrl((unsigned char) text[i]) && text[i] != '\t' && text[i] != '\n')
+			text[i] = '\xff';
+	return text;
+}
 
 static char *
 trim_in_place(char *text)
@@ -198,6 +131,7 @@ text_next_line(char **rest)
 
 	if (line == NULL)
 		return NULL;
+	line += text_marks_length(line); /* on any line, because files may have been concatenated */
 	/* As in YAML, '#' begins a comment only after a space.  But a member may be named "node #1". */
 	for (char *at = line; *at != '\0'; at++)
 	{
@@ -263,89 +197,71 @@ static const Oddity oddities[] = {
 	{0x2060, 0x2060, true, "an invisible character"},
 	{0x2212, 0x2212, false, "a typographic dash"},
 	{0x3000, 0x3000, true, "a full-width space"},
+	{BYTE_ORDER_MARK, BYTE_ORDER_MARK, true, "an invisible character"},
 	{0xff01, 0xff5e, false, "a full-width character"},
 };
 
-/* Reads the next character.  Returns NULL if it is not in `oddities`. */
-static const Oddity *
-take_character(Source *at, uint32_t *code)
+static uint32_t
+take_character(Bytes *text)
 {
-	*code = next_utf8(at);
-	for (size_t i = 0; i < lengthof(oddities); i++)
-	{
-		if (*code >= oddities[i].first && *code <= oddities[i].last)
-			return &oddities[i];
-	}
-	return NULL;
+	size_t size = utf8_length(text->data, text->length);
+	uint32_t code = size > 0 ? utf8_code_point(text->data, size) : REPLACEMENT;
+
+	bytes_skip(text, Max(size, (size_t) 1));
+	return code;
 }
 
+/* Returns NULL if the character is not in `oddities`. */
 static const char *
-describe(const Oddity *oddity, uint32_t code, char name[ODDITY_SIZE])
+describe(uint32_t code, bool edge_only, char name[ODDITY_SIZE])
 {
-	(void) snprintf(name, ODDITY_SIZE, "%s (U+%04X) instead of a plain one", oddity->name, code);
-	return name;
+	for (const Oddity *oddity = oddities; oddity < oddities + lengthof(oddities); oddity++)
+	{
+		if (code < oddity->first || code > oddity->last || (edge_only && !oddity->edge))
+			continue;
+		(void) snprintf(name, ODDITY_SIZE, "%s (U+%04X) instead of a plain one", oddity->name,
+						code);
+		return name;
+	}
+	return NULL;
 }
 
 const char *
 text_oddity(const char *text, size_t length, char name[ODDITY_SIZE])
 {
-	Source at = {.at = (const uint8_t *) text, .end = (const uint8_t *) text + length, .high = -1};
-	uint32_t code;
-
-	while (at.at < at.end)
+	for (Bytes rest = {(const uint8_t *) text, length}; rest.length > 0;)
 	{
-		const Oddity *oddity = take_character(&at, &code);
+		uint32_t code = take_character(&rest);
 
-		if (oddity != NULL)
-			return describe(oddity, code, name);
+		if (describe(code, false, name) != NULL)
+			return name;
 		if (code == '\r')
 			return "a carriage return (save the file with Unix line endings)";
+		if (code == REPLACEMENT)
+			return text_damage(text);
 	}
-	return text_damage(text);
+	return NULL;
 }
 
 const char *
 text_damage(const char *text)
 {
-	char mark[5] = "";
-
-	mark[utf8_put((uint8_t *) mark, REPLACEMENT)] = '\0';
-	return strstr(text, mark) == NULL ? NULL : "an invalid UTF-8 byte (save the file as UTF-8)";
-}
-
-bool
-text_is_utf8(const char *text)
-{
-	Source at = {
-		.at = (const uint8_t *) text, .end = (const uint8_t *) text + strlen(text), .high = -1};
-
-	while (at.at < at.end)
-	{
-		if (next_utf8(&at) == REPLACEMENT)
-			return false;
-	}
-	return true;
+	/* An editor saves U+FFFD for the bytes that it could not read. */
+	return utf8_is_valid((const uint8_t *) text, strlen(text)) && strstr(text, "\ufffd") == NULL
+			   ? NULL
+			   : "an invalid UTF-8 byte (save the file as UTF-8)";
 }
 
 const char *
 text_edge_fault(const char *value, size_t length, char name[ODDITY_SIZE])
 {
-	const uint8_t *begin = (const uint8_t *) value;
-	const uint8_t *last;
-	uint32_t code;
-
-	if (length == 0)
-		return NULL;
-	last = begin + length - 1;
-	while (last > begin && (*last & 0xc0) == 0x80)
-		last--;
-	for (int i = 0; i < 2; i++)
+	for (Bytes rest = {(const uint8_t *) value, length}; rest.length > 0;)
 	{
-		Source at = {.at = i == 0 ? begin : last, .end = begin + length, .high = -1};
-		const Oddity *oddity = take_character(&at, &code);
+		bool is_first = rest.length == length;
+		uint32_t code = take_character(&rest);
 
-		if (oddity != NULL && oddity->edge)
-			return describe(oddity, code, name);
+		if ((is_first || rest.length == 0) && describe(code, true, name) != NULL)
+			return name;
 	}
 	return NULL;
 }
@@ -360,20 +276,21 @@ is_invisible(uint32_t code)
 bool
 text_has_stray_space(const void *secret, size_t length)
 {
-	Source source = {.at = secret, .end = (const uint8_t *) secret + length, .high = -1};
+	Bytes rest = {secret, length};
 	bool is_stray = false;
 
-	while (source.end > source.at && (source.end[-1] == '\n' || source.end[-1] == '\r'))
-		source.end--;
-	while (source.at < source.end)
+	while (rest.length > 0 &&
+		   (rest.data[rest.length - 1] == '\n' || rest.data[rest.length - 1] == '\r'))
+		rest.length--;
+	while (rest.length > 0)
 	{
-		bool is_first = source.at == secret;
-		uint32_t code = next_utf8(&source);
+		bool is_first = rest.data == secret;
+		uint32_t code = take_character(&rest);
 
 		/* A binary secret may begin or end with any byte. */
 		if (code == REPLACEMENT)
 			return false;
-		is_stray |= (is_first || source.at == source.end) && is_invisible(code);
+		is_stray |= (is_first || rest.length == 0) && is_invisible(code);
 	}
 	return is_stray;
 }

@@ -79,11 +79,12 @@ line_oddity(const char *text, size_t line, char name[ODDITY_SIZE])
 
 	while (line-- > 0)
 	{
-		text += strcspn(text, "\n");
+		text += strcspn(text, "\r\n");
+		text += *text == '\r';
 		text += *text == '\n';
 	}
 	indent = strspn(text, " \t");
-	length = strcspn(text, "\n");
+	length = strcspn(text, "\r\n");
 	for (size_t i = 0; i < length; i++)
 	{
 		if (text[i] == '#' && (i == 0 || isspace((unsigned char) text[i - 1])))
@@ -104,12 +105,23 @@ refuse_syntax(Reader *reader)
 	const yaml_parser_t *parser = &reader->parser;
 	size_t line = parser->problem_mark.line;
 	char name[ODDITY_SIZE];
-	const char *odd = line_oddity(reader->text, line, name);
+	const char *text = parser->encoding == YAML_UTF8_ENCODING ? reader->text : "";
+	const char *odd = line_oddity(text, line, name);
 	char where[32] = "";
 
+	if (parser->error == YAML_READER_ERROR)
+	{
+		/* This error has no mark.  It follows what libyaml has decoded ahead of its scanner. */
+		line = parser->mark.line;
+		for (const yaml_char_t *at = parser->buffer.pointer; at < parser->buffer.last; at++)
+			line +=
+				*at == '\n' || (*at == '\r' && (at + 1 == parser->buffer.last || at[1] != '\n'));
+		return refuse_line(reader->error, line + 1, "%.200s (save the file as UTF-8 text)",
+						   parser->problem);
+	}
 	if (odd == NULL && line > 0)
 	{
-		odd = line_oddity(reader->text, line - 1, name);
+		odd = line_oddity(text, line - 1, name);
 		(void) snprintf(where, sizeof(where), "in line %zu ", line);
 	}
 	return refuse_line(reader->error, line + 1, "%.200s%s%.200s%s%s%s%s",
@@ -390,10 +402,15 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 {
 	char ignored[CONFIG_ERROR_SIZE];
 	Node documents = {.kind = NODE_LIST, .text = ""};
-	Reader reader = {.arena = arena, .text = text, .error = error, .depth = 1};
+	size_t marks = text_marks_length(text);
+	Reader reader = {.arena = arena, .error = error, .depth = 1};
 	bool ended = false;
 	bool fine;
 
+	/* libyaml would take a second byte order mark for indentation, also in UTF-16. */
+	if (length >= 4 && (uint8_t) text[0] >= 0xfe && memcmp(text, text + 2, 2) == 0)
+		marks = 2;
+	reader.text = text + marks;
 	*tree = (Tree){.root = NULL};
 	reader.open[0] = (Open){.node = &documents, .tail = &documents.pairs};
 	if (!yaml_parser_initialize(&reader.parser))
@@ -401,7 +418,8 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 		(void) snprintf(error, CONFIG_ERROR_SIZE, "out of memory");
 		return false;
 	}
-	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) text, length);
+	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) reader.text,
+								 length - marks);
 	fine = read_document(&reader, &ended);
 	if (fine && documents.pairs != NULL)
 	{
@@ -413,6 +431,8 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 		tree->others = documents.pairs->next;
 		if (ended && tree->others == NULL)
 			tree->others_line = 0;
+		reader.error = error;
+		fine = reader.parser.error != YAML_READER_ERROR || refuse_syntax(&reader);
 	}
 	yaml_parser_delete(&reader.parser);
 	return fine;

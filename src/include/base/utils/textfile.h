@@ -9,12 +9,8 @@
 
 #define TEXT_ERROR_SIZE 1024
 
-/*
- * Reads a UTF-8 or UTF-16 file, and returns it as UTF-8 with '\n' line ends and no byte order mark.
- * The caller frees the text.  Returns NULL on failure.  Only `may_block` permits a pipe.
- */
-extern char *text_read(const char *path, bool may_block, size_t *length,
-					   char error[TEXT_ERROR_SIZE]);
+/* Reads a UTF-8 file, which the caller frees, or returns NULL.  Only `may_block` permits a pipe. */
+extern char *text_read_lines(const char *path, bool may_block, char error[TEXT_ERROR_SIZE]);
 
 /*
  * Cuts the next line off a text of NAME=VALUE lines, or returns NULL at its end.  Comments and

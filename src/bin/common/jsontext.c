@@ -6,6 +6,7 @@
  */
 #include "rusd_fe.h"
 
+#include "base/utils/base64.h"
 #include "base/utils/utf8.h"
 #include "jsontext.h"
 
@@ -44,22 +45,12 @@ json_print_text(const void *text, size_t length)
 void
 json_print_base64(const void *data, size_t length)
 {
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-	const uint8_t *bytes = data;
+	char text[1024];
+	const size_t piece = sizeof(text) / 4 * 3;
 
 	putchar('"');
-	for (size_t i = 0; i < length; i += 3)
-	{
-		uint32_t three = (uint32_t) bytes[i] << 16;
-		size_t have = Min(length - i, 3);
-
-		if (have > 1)
-			three |= (uint32_t) bytes[i + 1] << 8;
-		if (have > 2)
-			three |= bytes[i + 2];
-		for (size_t k = 0; k < 4; k++)
-			putchar(k > have ? '=' : digits[three >> (18 - 6 * k) & 63]);
-	}
+	for (size_t i = 0; i < length; i += piece)
+		fwrite(text, 1, base64_encode((const uint8_t *) data + i, Min(length - i, piece), text),
+			   stdout);
 	putchar('"');
 }

@@ -11,8 +11,8 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <limits.h>
-#include <openssl/evp.h>
 
+#include "base/utils/base64.h"
 #include "network/net/grpc_frame.h"
 #include "proxy.h"
 
@@ -61,7 +61,7 @@ proxy_parse(const char *url, Proxy *proxy)
 	length = grpc_message_decode((const uint8_t *) start, length - 1, userinfo);
 	if (memchr(start, ':', (size_t) (at - start)) == NULL)
 		userinfo[length++] = ':';
-	(void) EVP_EncodeBlock((uint8_t *) proxy->credentials, (uint8_t *) userinfo, (int) length);
+	proxy->credentials[base64_encode(userinfo, length, proxy->credentials)] = '\0';
 	return NULL;
 }
 

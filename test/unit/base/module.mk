@@ -1,3 +1,4 @@
+UNIT_TESTS += test_base64
 UNIT_TESTS += test_cgroup
 test_cgroup_OBJS := src/backend/base/port/proc.o
 UNIT_TESTS += test_condition

@@ -18,6 +18,7 @@
 
 #include "api/auth/token.h"
 #include "auth_int.h"
+#include "base/utils/base64.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
@@ -555,11 +556,11 @@ encoded_bytes(size_t length)
 	return (4 * length + 2) / 3;
 }
 
-/* `to` needs room for what EVP_EncodeBlock() writes: groups of four characters, and a NUL. */
+/* `to` needs room for the padding, although that is not counted. */
 static size_t
 encode(const void *data, size_t length, char *to)
 {
-	(void) EVP_EncodeBlock((uint8_t *) to, data, (int) length);
+	(void) base64_encode(data, length, to);
 	length = encoded_bytes(length);
 	for (size_t i = 0; i < length; i++)
 		to[i] = (char) (to[i] == '+' ? '-' : to[i] == '/' ? '_' : to[i]);
@@ -570,32 +571,16 @@ static bool
 decode(Arena *arena, Bytes text, Bytes *data)
 {
 	uint8_t *to = arena_alloc(arena, text.length + 1);
-	uint32_t bits = 0;
-	size_t length = 0;
+	Base64Decoder state = {0};
+	int byte;
 
 	if (to == NULL || text.length % 4 == 1)
 		return false;
+	*data = (Bytes){to, 0};
 	for (size_t i = 0; i < text.length; i++)
-	{
-		int value;
-
-		if (text.data[i] >= 'A' && text.data[i] <= 'Z')
-			value = text.data[i] - 'A';
-		else if (text.data[i] >= 'a' && text.data[i] <= 'z')
-			value = text.data[i] - 'a' + 26;
-		else if (text.data[i] >= '0' && text.data[i] <= '9')
-			value = text.data[i] - '0' + 52;
-		else
-			value = text.data[i] == '-' ? 62 : text.data[i] == '_' ? 63 : -1;
-
-		if (value < 0)
-			return false;
-		bits = bits << 6 | (uint32_t) value;
-		if (i % 4 != 0)
-			to[length++] = (uint8_t) (bits >> (6 - 2 * (i % 4)));
-	}
-	*data = (Bytes){to, length};
-	return true;
+		if ((byte = base64_decode(&state, text.data[i])) >= 0)
+			to[data->length++] = (uint8_t) byte;
+	return state.digits == text.length && !state.has_standard;
 }
 
 /* ---- making ---- */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/port/clock.h"
+#include "base/utils/base64.h"
 #include "base/utils/status.h"
 #include "base/utils/utf8.h"
 #include "monitoring/audit/audit.h"
@@ -134,12 +135,10 @@ add_text(AuditLine *line, AuditText which, const uint8_t *text, size_t length)
 	if (length == 0)
 		return;
 	if (is_text)
-	{
 		memcpy(encoded, text, length);
-		encoded[length] = '\0';
-	}
 	else
-		(void) EVP_EncodeBlock((uint8_t *) encoded, text, (int) length);
+		length = base64_encode(text, length, encoded);
+	encoded[length] = '\0';
 	add_field(line, LOG_TEXT(names[which][!is_text], encoded));
 }
 

@@ -10,6 +10,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/base64.h"
 #include "base/utils/utf8.h"
 #include "network/json/json.h"
 
@@ -563,20 +564,6 @@ json_read_copy_string(Reader *reader)
 	return byte == JSON_TEXT_END;
 }
 
-static int
-base64_value(int byte)
-{
-	if (byte >= 'A' && byte <= 'Z')
-		return byte - 'A';
-	if (byte >= 'a' && byte <= 'z')
-		return byte - 'a' + 26;
-	if (byte >= '0' && byte <= '9')
-		return byte - '0' + 52;
-	if (byte == '+' || byte == '-')
-		return 62;
-	return byte == '/' || byte == '_' ? 63 : -1;
-}
-
 /*
  * Accepts the standard alphabet or the one for URLs, but not both in the same string.  Skips line
  * ends.  Padding is handled as in etcd's gateway.  If the length of the whole string, with its line
@@ -585,30 +572,21 @@ base64_value(int byte)
 static bool
 decode_base64(Reader *reader)
 {
-	uint32_t group = 0;
-	size_t length = 0, digits = 0, padding = 0;
-	bool is_standard = false, is_for_urls = false;
+	Base64Decoder state = {0};
+	size_t length = 0;
 	int byte;
 
 	for (; (byte = json_text_byte(&reader->text)) >= 0; length++)
 	{
-		int value = base64_value(byte);
-
-		padding += byte == '=';
-		if (byte == '=' || byte == '\n' || byte == '\r')
-			continue;
-		if (value < 0 || padding > 0)
+		if (byte != '\n' && byte != '\r' && (byte = base64_decode(&state, (uint8_t) byte)) >= 0)
+			put_byte(reader, (uint8_t) byte);
+		else if (state.is_invalid)
 			return json_text_fail(&reader->text, "base64 is expected");
-		is_standard |= byte == '+' || byte == '/';
-		is_for_urls |= byte == '-' || byte == '_';
-		group = group << 6 | (uint32_t) value;
-		if (++digits % 4 != 1)
-			put_byte(reader, (uint8_t) (group >> (6 - 2 * ((digits - 1) % 4))));
 	}
 	if (byte != JSON_TEXT_END)
 		return false;
-	if ((is_standard && is_for_urls) || digits % 4 == 1 ||
-		padding != (length % 4 == 0 ? -digits % 4 : 0))
+	if ((state.has_standard && state.has_url) || state.digits % 4 == 1 ||
+		state.padding != (length % 4 == 0 ? -state.digits % 4 : 0))
 		return json_text_fail(&reader->text, "base64 is expected");
 	return true;
 }

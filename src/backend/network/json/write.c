@@ -10,6 +10,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/base64.h"
 #include "network/json/json.h"
 
 #define WIRE_VARINT 0
@@ -33,7 +34,8 @@ say(JsonWriter *writer, const char *text, size_t length)
 	writer->pending_to += (uint32_t) length;
 }
 
-static void
+/* Inline, so that the length of a literal is a constant. */
+static inline void
 say_text(JsonWriter *writer, const char *text)
 {
 	say(writer, text, strlen(text));
@@ -266,32 +268,21 @@ json_write_advance(JsonWriter *writer, Bytes *message, size_t length)
 	writer->left -= length;
 }
 
-static void
-encode_group(const uint8_t *bytes, uint32_t count, uint8_t *out)
-{
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	uint32_t group = (uint32_t) bytes[0] << 16 | (count > 1 ? (uint32_t) bytes[1] << 8 : 0) |
-					 (count > 2 ? bytes[2] : 0);
-
-	out[0] = (uint8_t) digits[group >> 18];
-	out[1] = (uint8_t) digits[group >> 12 & 63];
-	out[2] = count > 1 ? (uint8_t) digits[group >> 6 & 63] : '=';
-	out[3] = count > 2 ? (uint8_t) digits[group & 63] : '=';
-}
-
 /* If *message ends within a group of three bytes, that part of the group waits in `carried`. */
 static size_t
 write_base64(JsonWriter *writer, Bytes *message, uint8_t *text, size_t room)
 {
 	size_t made = 0;
-	uint8_t group[4];
+	char group[4];
 
-	while (writer->carried_count == 0 && message->length >= 3 && writer->left >= 3 &&
-		   room - made >= 4)
+	if (writer->carried_count == 0)
 	{
-		encode_group(message->data, 3, text + made);
-		json_write_advance(writer, message, 3);
-		made += 4;
+		size_t length = Min(Min(message->length, writer->left), room / 4 * 3);
+
+		if (length < writer->left)
+			length -= length % 3;
+		made = base64_encode(message->data, length, (char *) text);
+		json_write_advance(writer, message, length);
 	}
 	if (room - made >= 4 && writer->left > 0 && message->length > 0)
 	{
@@ -300,8 +291,7 @@ write_base64(JsonWriter *writer, Bytes *message, uint8_t *text, size_t room)
 	}
 	if (writer->carried_count == 3 || (writer->left == 0 && writer->carried_count > 0))
 	{
-		encode_group(writer->carried, writer->carried_count, group);
-		say(writer, (const char *) group, sizeof(group));
+		say(writer, group, base64_encode(writer->carried, writer->carried_count, group));
 		writer->carried_count = 0;
 	}
 	return made;

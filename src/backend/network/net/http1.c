@@ -14,6 +14,7 @@
 #include <openssl/evp.h>
 #include <strings.h>
 
+#include "base/utils/base64.h"
 #include "http1.h"
 
 /* ---- receiving a request --------------------------------------------------------------------- */
@@ -239,7 +240,8 @@ accept_key(Bytes key, char accept[ACCEPT_SIZE])
 	memcpy(text + KEY_BYTES, known, sizeof(known));
 	if (EVP_Digest(text, sizeof(text) - 1, digest, &length, EVP_sha1(), NULL) != 1)
 		return false;
-	return EVP_EncodeBlock((unsigned char *) accept, digest, (int) length) == ACCEPT_SIZE - 1;
+	accept[base64_encode(digest, length, accept)] = '\0';
+	return true;
 }
 
 bool

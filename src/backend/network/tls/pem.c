@@ -11,20 +11,13 @@
  */
 #include "rusd.h"
 
+#include "base/utils/base64.h"
 #include "tls_int.h"
 
 #define BEGIN "-----BEGIN "
 #define END "-----END "
 #define DASHES "-----"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
-
-typedef struct Base64
-{
-	uint32_t bits;
-	size_t digits;
-	size_t padding;
-	bool is_invalid;
-} Base64;
 
 static bool
 pem_contains(Bytes line, const char *text)
@@ -86,41 +79,29 @@ pem_next_line(PemReader *reader, Bytes *line)
 
 /* Appends the bytes of a line to the block, whose data is in `buffer`. */
 static void
-pem_decode_line(Base64 *state, Bytes line, uint8_t *buffer, PemBlock *block)
+pem_decode_line(Base64Decoder *state, Bytes line, uint8_t *buffer, PemBlock *block)
 {
-	static const char alphabet[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 	for (size_t i = 0; i < line.length; i++)
 	{
 		uint8_t c = line.data[i];
-		const char *digit = memchr(alphabet, c, sizeof(alphabet) - 1);
+		int byte = c == ' ' || c == '\t' || c == '\r' ? -1 : base64_decode(state, c);
 
-		if (digit != NULL && state->padding == 0)
-		{
-			size_t position = state->digits++ % 4;
-
-			state->bits = (state->bits & 0xff) << 6 | (uint32_t) (digit - alphabet);
-			if (position > 0)
-				buffer[block->der.length++] = (uint8_t) (state->bits >> (6 - 2 * position));
-		}
-		else if (c == '=')
-			state->padding++;
-		else if (c != ' ' && c != '\t' && c != '\r')
-			state->is_invalid = true;
+		if (byte >= 0)
+			buffer[block->der.length++] = (uint8_t) byte;
 	}
 }
 
 /* `line` is what follows "-----END ".  Returns what is wrong with the block, or NULL. */
 static const char *
-pem_check_end(Bytes line, const Base64 *state, const PemBlock *block)
+pem_check_end(Bytes line, const Base64Decoder *state, const PemBlock *block)
 {
 	if (pem_contains(line, BEGIN))
 		return "missing line break between END and BEGIN";
 	if (!pem_strip_dashes(&line) || line.length != block->label.length ||
 		memcmp(line.data, block->label.data, line.length) != 0)
 		return "the block's END line does not match its BEGIN line";
-	if (state->is_invalid || state->padding > 2 || (state->digits + state->padding) % 4 != 0)
+	if (state->is_invalid || state->has_url || state->padding > 2 ||
+		(state->digits + state->padding) % 4 != 0)
 		return "the block is not valid base64";
 	return state->digits == 0 ? "the block is empty" : NULL;
 }
@@ -129,7 +110,7 @@ pem_check_end(Bytes line, const Base64 *state, const PemBlock *block)
 static const char *
 pem_read_body(PemReader *reader, PemBlock *block)
 {
-	Base64 state = {.digits = 0};
+	Base64Decoder state = {.digits = 0};
 	bool in_headers = true;
 	PemReader before = *reader;
 

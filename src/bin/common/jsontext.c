@@ -13,32 +13,11 @@
 void
 json_print_text(const void *text, size_t length)
 {
-	const uint8_t *s = text;
-	size_t left = length;
+	char escaped[UTF8_JSON_BYTES];
 
 	putchar('"');
-	while (left > 0)
-	{
-		size_t n = utf8_length(s, left);
-
-		if (n == 0)
-		{
-			fputs("\\ufffd", stdout);
-			n = 1;
-		}
-		else if (*s == '"' || *s == '\\')
-			printf("\\%c", *s);
-		else if (*s == '\n' || *s == '\r' || *s == '\t')
-			printf("\\%c", *s == '\n' ? 'n' : *s == '\r' ? 'r' : 't');
-		else if (*s < 0x20 || strchr("<>&", *s) != NULL)
-			printf("\\u%04x", *s);
-		else if (n == 3 && memcmp(s, "\xe2\x80", 2) == 0 && (s[2] == 0xa8 || s[2] == 0xa9))
-			printf("\\u20%02x", s[2] - 0x80);
-		else
-			fwrite(s, 1, n, stdout);
-		s += n;
-		left -= n;
-	}
+	for (Bytes rest = {text, length}; rest.length > 0;)
+		fwrite(escaped, 1, utf8_take_json(&rest, true, escaped), stdout);
 	putchar('"');
 }
 

@@ -59,10 +59,34 @@ a_cut_character_is_left_out(void **state)
 	assert_int_equal(utf8_complete_length((const uint8_t *) "\x80\x80\x80\x80", 4), 4);
 }
 
+static void
+assert_json(const char *bytes, size_t length, bool for_html, const char *want)
+{
+	char text[200];
+	size_t used = 0;
+
+	for (Bytes rest = {(const uint8_t *) bytes, length}; rest.length > 0;)
+		used += utf8_take_json(&rest, for_html, text + used);
+	text[used] = '\0';
+	assert_string_equal(text, want);
+}
+
+static void
+json_is_escaped_as_in_go(void **state)
+{
+	(void) state;
+	assert_json("\"\\/\b\f\n\r\t\0\x1f\x7f", 11, false,
+				"\\\"\\\\/\\b\\f\\n\\r\\t\\u0000\\u001f\x7f");
+	assert_json("<>&\u2028\u2029", 9, false, "<>&\u2028\u2029");
+	assert_json("<>&\u2028\u2029", 9, true, "\\u003c\\u003e\\u0026\\u2028\\u2029");
+	assert_json("\ufffd\U0001f600\xff\xe2\x82", 10, true, "\ufffd\U0001f600\\ufffd\\ufffd\\ufffd");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(json_is_escaped_as_in_go),
 		cmocka_unit_test(any_bytes_can_be_shown),
 		cmocka_unit_test(a_cut_character_is_left_out),
 	};

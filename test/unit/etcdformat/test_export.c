@@ -291,10 +291,10 @@ has_members_alarms_and_versions(void **state)
 	(void) fixture_entry(fixture, ENTRY_CLUSTER_VERSION, "3.7.0", 5);
 	make_image(fixture, false, &image);
 	assert_text(&image, SCHEMA_MEMBERS, "ffffffffffffffff",
-				"{\"id\":18446744073709551615,\"peerURLs\":[\"http://p\"],\"name\":\"a\\u0022\","
+				"{\"id\":18446744073709551615,\"peerURLs\":[\"http://p\"],\"name\":\"a\\\"\","
 				"\"clientURLs\":[]}");
 	assert_text(&image, SCHEMA_MEMBERS, "a1",
-				"{\"id\":161,\"peerURLs\":[\"http://p\"],\"isLearner\":true,\"name\":\"a\\u0022\","
+				"{\"id\":161,\"peerURLs\":[\"http://p\"],\"isLearner\":true,\"name\":\"a\\\"\","
 				"\"clientURLs\":[]}");
 	assert_text(&image, SCHEMA_MEMBERS_REMOVED, "a2", "removed");
 	assert_text(&image, SCHEMA_META, SCHEMA_META_CONF_STATE,

@@ -79,41 +79,11 @@ printf_like(2, 3) static void put_format(Line *line, const char *format, ...)
 static size_t
 put_character(Line *line, const uint8_t *p)
 {
-	size_t length;
+	Bytes rest = {p, strnlen((const char *) p, 4)};
+	char escaped[UTF8_JSON_BYTES];
 
-	switch (*p)
-	{
-		case '"':
-			logline_put(line, "\\\"", 2);
-			return 1;
-		case '\\':
-			logline_put(line, "\\\\", 2);
-			return 1;
-		case '\n':
-			logline_put(line, "\\n", 2);
-			return 1;
-		case '\r':
-			logline_put(line, "\\r", 2);
-			return 1;
-		case '\t':
-			logline_put(line, "\\t", 2);
-			return 1;
-		default:
-			break;
-	}
-	if (*p < 0x20)
-	{
-		put_format(line, "\\u%04x", *p);
-		return 1;
-	}
-	length = utf8_length(p, strnlen((const char *) p, 4));
-	if (length == 0)
-	{
-		logline_put(line, "\\ufffd", 6);
-		return 1;
-	}
-	logline_put(line, (const char *) p, length);
-	return length;
+	logline_put(line, escaped, utf8_take_json(&rest, false, escaped));
+	return (size_t) (rest.data - p);
 }
 
 /* The bytes that need no escape in a text. */

@@ -113,6 +113,26 @@ utf8_show(const uint8_t *data, size_t length, char *text)
 }
 
 size_t
+utf8_take_json(Bytes *text, bool for_html, char out[UTF8_JSON_BYTES])
+{
+	static const char letters[0x80] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+									   ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
+	size_t size = utf8_length(text->data, text->length);
+	uint32_t code = size > 0 ? utf8_code_point(text->data, size) : 0xfffd;
+	bool is_markup = code == '<' || code == '>' || code == '&' || code == 0x2028 || code == 0x2029;
+
+	bytes_skip(text, Max(size, (size_t) 1));
+	if (code < sizeof(letters) && letters[code] != '\0')
+	{
+		memcpy(out, (char[]){'\\', letters[code]}, 2);
+		return 2;
+	}
+	if (size == 0 || code < 0x20 || (for_html && is_markup))
+		return (size_t) snprintf(out, UTF8_JSON_BYTES, "\\u%04x", code);
+	return utf8_put((uint8_t *) out, code);
+}
+
+size_t
 utf8_complete_length(const uint8_t *data, size_t length)
 {
 	size_t lead = length;

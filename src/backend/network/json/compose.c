@@ -8,6 +8,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/utf8.h"
 #include "network/json/compose.h"
 
 static void
@@ -27,21 +28,11 @@ json_add(JsonCompose *json, const char *text)
 void
 json_add_string(JsonCompose *json, const char *string)
 {
-	char escaped[8];
+	char escaped[UTF8_JSON_BYTES];
 
 	json_add(json, "\"");
-	for (; *string != '\0'; string++)
-	{
-		unsigned char byte = (unsigned char) *string;
-
-		if (byte >= 0x20 && byte != '"' && byte != '\\')
-		{
-			add_bytes(json, string, 1);
-			continue;
-		}
-		snprintf(escaped, sizeof(escaped), "\\u%04x", byte);
-		json_add(json, escaped);
-	}
+	for (Bytes rest = {(const uint8_t *) string, strlen(string)}; rest.length > 0;)
+		add_bytes(json, escaped, utf8_take_json(&rest, false, escaped));
 	json_add(json, "\"");
 }
 

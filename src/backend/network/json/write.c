@@ -11,6 +11,7 @@
 #include "rusd.h"
 
 #include "base/utils/base64.h"
+#include "base/utils/utf8.h"
 #include "network/json/json.h"
 
 #define WIRE_VARINT 0
@@ -309,21 +310,6 @@ is_plain(const JsonWriter *writer, uint8_t byte)
 		   !(writer->for_html && (byte == '<' || byte == '>' || byte == '&'));
 }
 
-static void
-say_escaped(JsonWriter *writer, uint8_t byte)
-{
-	static const char named[] = "\"\\\b\f\n\r\t";
-	static const char letters[] = "\"\\bfnrt";
-	const char *found = byte == 0 ? NULL : strchr(named, byte);
-	char text[8];
-
-	if (found != NULL)
-		snprintf(text, sizeof(text), "\\%c", letters[found - named]);
-	else
-		snprintf(text, sizeof(text), "\\u%04x", byte);
-	say_text(writer, text);
-}
-
 static size_t
 write_string(JsonWriter *writer, Bytes *message, uint8_t *text, size_t room)
 {
@@ -338,7 +324,9 @@ write_string(JsonWriter *writer, Bytes *message, uint8_t *text, size_t room)
 	json_write_advance(writer, message, length);
 	if (length < most)
 	{
-		say_escaped(writer, *message->data);
+		char escaped[UTF8_JSON_BYTES];
+
+		say(writer, escaped, utf8_take_json(&(Bytes){message->data, 1}, writer->for_html, escaped));
 		json_write_advance(writer, message, 1);
 	}
 	return length;

@@ -28,6 +28,12 @@ extern bool utf8_is_valid(const uint8_t *data, size_t length);
  * characters that match utf8_is_unprintable() become \xNN.  Returns the length.
  */
 extern size_t utf8_show(const uint8_t *data, size_t length, char *text);
+#define UTF8_JSON_BYTES 8
+/*
+ * Takes the first character off the text, writes it as it stands in a JSON string, and returns that
+ * length.  An invalid byte becomes U+FFFD.  `for_html` also escapes <, >, & and line separators.
+ */
+extern size_t utf8_take_json(Bytes *text, bool for_html, char out[UTF8_JSON_BYTES]);
 /* Returns the length of the text without a truncated final character. */
 extern size_t utf8_complete_length(const uint8_t *data, size_t length);
 

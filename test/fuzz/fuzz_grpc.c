@@ -10,6 +10,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/percent.h"
 #include "network/net/grpc_frame.h"
 
 #include "fuzz_net.h"
@@ -54,9 +55,9 @@ small_encodings(const uint8_t *data, size_t size)
 		Check(grpc_timeout_parse((const uint8_t *) text, strlen(text), &again) == GRPC_TIMEOUT_OK);
 	}
 	length = grpc_message_encode((const char *) data, length, encoded, sizeof(encoded));
-	Check(grpc_message_decode(encoded, length, decoded) == Min(size, (size_t) 1024));
+	Check(percent_decode(encoded, length, decoded) == Min(size, (size_t) 1024));
 	Check(memcmp(decoded, data, Min(size, (size_t) 1024)) == 0);
-	(void) grpc_message_decode(data, Min(size, (size_t) 1024), decoded);
+	(void) percent_decode(data, Min(size, (size_t) 1024), decoded);
 }
 
 #define ONE_ENDS 1

@@ -13,7 +13,7 @@
 #include <limits.h>
 
 #include "base/utils/base64.h"
-#include "network/net/grpc_frame.h"
+#include "base/utils/percent.h"
 #include "proxy.h"
 
 #define DIGITS "0123456789"
@@ -58,7 +58,7 @@ proxy_parse(const char *url, Proxy *proxy)
 	/* etcdctl ignores the scheme, and would send the password of an https:// proxy in the clear. */
 	if (start != url && strncasecmp(url, "http://", 7) != 0)
 		return "credentials need the scheme http://, because they are sent without TLS";
-	length = grpc_message_decode((const uint8_t *) start, length - 1, userinfo);
+	length = percent_decode(start, length - 1, userinfo);
 	if (memchr(start, ':', (size_t) (at - start)) == NULL)
 		userinfo[length++] = ':';
 	proxy->credentials[base64_encode(userinfo, length, proxy->credentials)] = '\0';

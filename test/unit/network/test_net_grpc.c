@@ -8,6 +8,7 @@
 
 #include <unistd.h>
 
+#include "base/utils/percent.h"
 #include "network/net/grpc_frame.h"
 
 #include "../../../src/backend/network/net/net_int.h"
@@ -170,12 +171,12 @@ message_encoding_is_as_specified(void **state)
 	length = grpc_message_encode("a%\xc3\xa4~\x7f ", 7, encoded, sizeof(encoded));
 	assert_int_equal(length, 15);
 	assert_memory_equal(encoded, "a%25%C3%A4~%7F ", 15);
-	assert_int_equal(grpc_message_decode(encoded, length, decoded), 7);
+	assert_int_equal(percent_decode(encoded, length, decoded), 7);
 	assert_memory_equal(decoded, "a%\xc3\xa4~\x7f ", 7);
 	/* The text is never cut within an escape. */
 	assert_int_equal(grpc_message_encode("ab\n", 3, encoded, 4), 2);
-	assert_int_equal(grpc_message_decode((const uint8_t *) "%4", 2, decoded), 2);
-	assert_int_equal(grpc_message_decode((const uint8_t *) "%zz%41", 6, decoded), 4);
+	assert_int_equal(percent_decode((const uint8_t *) "%4", 2, decoded), 2);
+	assert_int_equal(percent_decode((const uint8_t *) "%zz%41", 6, decoded), 4);
 	assert_memory_equal(decoded, "%zzA", 4);
 }
 

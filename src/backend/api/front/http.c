@@ -15,6 +15,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/utils/config.h"
+#include "base/utils/percent.h"
 #include "front_int.h"
 #include "network/json/compose.h"
 #include "network/json/json.h"
@@ -99,15 +100,6 @@ path_is(const HttpPage *page, const char *path)
 		   memcmp(page->http->target, path, page->path_length) == 0;
 }
 
-static int
-http_hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /*
  * Decodes a name or a value of the query.  The word ends before the first byte that is in `stop`,
  * or at the end of the text.  Returns where the word ends.
@@ -121,9 +113,9 @@ decode_word(const char *at, const char *stop, char *word, size_t size)
 	{
 		char byte = *at == '+' ? ' ' : *at;
 
-		if (*at == '%' && http_hex_digit(at[1]) >= 0 && http_hex_digit(at[2]) >= 0)
+		if (percent_byte(at) >= 0)
 		{
-			byte = (char) (http_hex_digit(at[1]) << 4 | http_hex_digit(at[2]));
+			byte = (char) percent_byte(at);
 			at += 2;
 		}
 		if (length + 1 < size)

@@ -11,6 +11,7 @@
 
 #include "base/utils/arena.h"
 #include "base/utils/log.h"
+#include "base/utils/percent.h"
 #include "base/utils/units.h"
 #include "config_int.h"
 
@@ -248,17 +249,13 @@ parse_magnitude(const char *text, uint64_t *value)
 		return PARSE_ERROR ": it must be a whole number";
 	for (; *text != '\0'; text++)
 	{
-		unsigned digit = 99;
+		unsigned digit = (unsigned) hex_digit(*text);
 
 		if (*text == '_' && separable && isxdigit((unsigned char) text[1]))
 		{
 			/* An underscore is allowed only between digits, or between the prefix and a digit. */
 			continue;
 		}
-		if (isdigit((unsigned char) *text))
-			digit = (unsigned) (*text - '0');
-		else if (isxdigit((unsigned char) *text))
-			digit = (unsigned) (tolower((unsigned char) *text) - 'a' + 10);
 		if (digit >= base)
 			return PARSE_ERROR ": it must be a whole number";
 		separable = true;

@@ -27,6 +27,7 @@
 
 #include "base/port/clock.h"
 #include "base/port/sharedmap.h"
+#include "base/utils/percent.h"
 #include "loglimit.h"
 #include "logline.h"
 
@@ -298,21 +299,10 @@ log_open_file(const char *path)
 static bool
 decode_percent(char *text)
 {
-	char *to = text;
-
 	for (const char *at = text; (at = strchr(at, '%')) != NULL; at++)
-		if (strspn(at + 1, "0123456789abcdefABCDEF") < 2 || strncmp(at, "%00", 3) == 0)
+		if (percent_byte(at) <= 0)
 			return false;
-	for (const char *at = text; *at != '\0'; to++)
-	{
-		*to = *at++;
-		if (*to == '%')
-		{
-			*to = (char) strtoul((char[]){at[0], at[1], '\0'}, NULL, 16);
-			at += 2;
-		}
-	}
-	*to = '\0';
+	text[percent_decode(text, strlen(text), text)] = '\0';
 	return true;
 }
 

@@ -9,8 +9,8 @@
 #include <ctype.h>
 
 #include "base/utils/log.h"
+#include "base/utils/percent.h"
 #include "monitoring/tracing/tracer.h"
-#include "network/net/grpc_frame.h"
 
 #define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
 
@@ -58,7 +58,7 @@ add_header(TracerSecurity *security, char *item)
 	if (item == NULL || *name == '\0' || name[strspn(name, TOKEN_CHARACTERS)] != '\0' ||
 		security->header_count == NET_LINK_FIELDS_MAX)
 		return false;
-	length = grpc_message_decode((const uint8_t *) item, strlen(item), item);
+	length = percent_decode(item, strlen(item), item);
 	item[length] = '\0';
 	if (strlen(item) != length || strpbrk(item = trim_spaces(item), "\r\n") != NULL)
 		return false;

@@ -11,6 +11,7 @@
 #include "rusd.h"
 
 #include "base/utils/base64.h"
+#include "base/utils/percent.h"
 #include "base/utils/utf8.h"
 #include "network/json/json.h"
 
@@ -147,14 +148,11 @@ take_hex(JsonText *text, uint32_t *unit)
 	*unit = 0;
 	for (unsigned i = 0; i < 4; i++, text->at++)
 	{
-		uint8_t digit = text->at < text->end ? *text->at : 0;
+		int digit = text->at < text->end ? hex_digit(*text->at) : -1;
 
-		if (digit >= '0' && digit <= '9')
-			*unit = *unit << 4 | (uint32_t) (digit - '0');
-		else if ((digit | 0x20) >= 'a' && (digit | 0x20) <= 'f')
-			*unit = *unit << 4 | (uint32_t) ((digit | 0x20) - 'a' + 10);
-		else
+		if (digit < 0)
 			return json_text_fail(text, "four hexadecimal digits are expected");
+		*unit = *unit << 4 | (uint32_t) digit;
 	}
 	return true;
 }

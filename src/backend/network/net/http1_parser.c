@@ -11,6 +11,7 @@
 
 #include <strings.h>
 
+#include "base/utils/percent.h"
 #include "http1_parser.h"
 
 #define VERSION_BYTES 8 /* "HTTP/1.1" */
@@ -73,16 +74,6 @@ is_of_value(char c)
 	return c == '\t' || !is_control(c);
 }
 
-/* Returns -1 if the character is not a hex digit. */
-static int
-hex_digit(char c)
-{
-	if (http1_parser_is_digit(c))
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static bool
 all_are(const char *text, size_t length, bool (*is)(char c))
 {
@@ -125,7 +116,7 @@ static bool
 path_is_good(const char *path)
 {
 	for (; *path != '\0' && *path != '?'; path++)
-		if (*path == '%' && (hex_digit(path[1]) < 0 || hex_digit(path[2]) < 0))
+		if (*path == '%' && percent_byte(path) < 0)
 			return false;
 	return true;
 }

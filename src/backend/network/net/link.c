@@ -19,6 +19,7 @@
 #include <nghttp2/nghttp2.h>
 #include <stdarg.h>
 
+#include "base/utils/percent.h"
 #include "h2_glitch.h"
 #include "network/net/grpc_frame.h"
 #include "network/net/link.h"
@@ -467,7 +468,7 @@ link_on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *n
 		free(call->text);
 		call->text = calloc(1, value_length + 1);
 		if (call->text != NULL)
-			(void) grpc_message_decode(value, value_length, call->text);
+			(void) percent_decode(value, value_length, call->text);
 	}
 	else if (call == &link->own && name_length > 0 && name[0] != ':' && n < NET_LINK_FIELDS_MAX)
 	{

@@ -137,38 +137,4 @@ grpc_message_encode(const char *text, size_t length, uint8_t *encoded, size_t si
 	return used;
 }
 
-static inline int
-grpc_hex_value(uint8_t digit)
-{
-	if (digit >= '0' && digit <= '9')
-		return digit - '0';
-	if (digit >= 'A' && digit <= 'F')
-		return digit - 'A' + 10;
-	if (digit >= 'a' && digit <= 'f')
-		return digit - 'a' + 10;
-	return -1;
-}
-
-/* An invalid %XX stays as it is.  `text` must have room for `length` bytes. */
-static inline size_t
-grpc_message_decode(const uint8_t *encoded, size_t length, char *text)
-{
-	size_t used = 0;
-
-	for (size_t i = 0; i < length; i++)
-	{
-		int high, low;
-
-		if (encoded[i] == '%' && i + 2 < length && (high = grpc_hex_value(encoded[i + 1])) >= 0 &&
-			(low = grpc_hex_value(encoded[i + 2])) >= 0)
-		{
-			text[used++] = (char) (high << 4 | low);
-			i += 2;
-		}
-		else
-			text[used++] = (char) encoded[i];
-	}
-	return used;
-}
-
 #endif /* NET_GRPC_FRAME_H */

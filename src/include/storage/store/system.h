@@ -34,7 +34,9 @@ extern Status system_remove_between(Store *store, const char *table, Bytes from,
 
 /* ---- anyone with a snapshot ---- */
 extern Status system_find(const Snapshot *snapshot, const char *table, Bytes key, TreeCell *cell);
-
+/* Reads a table's only record.  RUSD_NOT_FOUND leaves *record unchanged; another size is damage. */
+extern Status system_read_fixed(const Snapshot *snapshot, const char *table, void *record,
+								size_t size);
 extern Status system_read(const Snapshot *snapshot, const char *table, Bytes key, Arena *arena,
 						  Bytes *record);
 /* Copies the keys of a table into the arena, in ascending order. */

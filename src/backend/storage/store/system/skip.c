@@ -22,16 +22,11 @@
 Status
 store_read_skip(const Snapshot *snapshot, SkipRecord *record)
 {
-	TreeHint hint = {0};
-	TreeCell cell;
-	Status status = system_find(snapshot, SKIP_RECORD, (Bytes){0}, &cell);
+	Status status;
 
 	*record = (SkipRecord){0};
-	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
-	if (cell.value_length != sizeof(*record))
-		return RUSD_DAMAGED;
-	return tree_read_value(snapshot->access, &cell, 0, record, sizeof(*record), &hint);
+	status = system_read_fixed(snapshot, SKIP_RECORD, record, sizeof(*record));
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
 /*

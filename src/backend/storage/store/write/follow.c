@@ -168,15 +168,7 @@ StaticAssert(sizeof(FollowRecord) == 24, "disk format");
 static Status
 find_follow_record(const Snapshot *snapshot, FollowRecord *record)
 {
-	TreeHint hint = {0};
-	TreeCell cell;
-	Status status = system_find(snapshot, FOLLOW_RECORD_NAME, (Bytes){0}, &cell);
-
-	if (status == RUSD_OK && cell.value_length != sizeof(*record))
-		return RUSD_DAMAGED;
-	return status == RUSD_OK
-			   ? tree_read_value(snapshot->access, &cell, 0, record, sizeof(*record), &hint)
-			   : status;
+	return system_read_fixed(snapshot, FOLLOW_RECORD_NAME, record, sizeof(*record));
 }
 
 static Status
@@ -252,16 +244,11 @@ store_import_standby_auth(Store *store, Bytes record)
 Status
 store_read_standby_bump(const Snapshot *snapshot, int64_t *revision)
 {
-	TreeHint hint = {0};
-	TreeCell cell;
-	Status status = system_find(snapshot, BUMP_RECORD_NAME, (Bytes){0}, &cell);
+	Status status;
 
 	*revision = 0;
-	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
-	if (cell.value_length != sizeof(*revision))
-		return RUSD_DAMAGED;
-	return tree_read_value(snapshot->access, &cell, 0, revision, sizeof(*revision), &hint);
+	status = system_read_fixed(snapshot, BUMP_RECORD_NAME, revision, sizeof(*revision));
+	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
 Status

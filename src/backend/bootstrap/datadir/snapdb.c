@@ -16,6 +16,7 @@
 #include <fcntl.h>
 
 #include "base/port/crc32c.h"
+#include "base/port/fsprobe.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "storage/pagecache/checkpoint.h"
@@ -77,17 +78,6 @@ write_receipt(FileOps *fs, const Receipt *receipt)
 	return result < 0 ? result : fs->sync_dir(fs, SNAP_FOLDER);
 }
 
-/* Without its member, the file may be the last copy of the data. */
-static bool
-has_member(FileOps *fs)
-{
-	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
-
-	if (file >= 0)
-		fs->close(fs, file);
-	return file >= 0;
-}
-
 static SnapDbKind
 examine(FileOps *fs, Version *version)
 {
@@ -98,8 +88,9 @@ examine(FileOps *fs, Version *version)
 
 	if (file < 0)
 		return file == -ENOENT || file == -ENOTDIR ? SNAPDB_ABSENT : SNAPDB_FOREIGN;
-	is_comparable =
-		has_member(fs) && read_receipt(fs, &receipt) && take_fingerprint(fs, file, version);
+	/* Without its member, the file may be the last copy of the data. */
+	is_comparable = fs_probe(fs, VERSION_FILE_NAME) == 0 && read_receipt(fs, &receipt) &&
+					take_fingerprint(fs, file, version);
 	fs->close(fs, file);
 	for (size_t i = 0; is_comparable && i < lengthof(receipt.versions); i++)
 	{

@@ -13,6 +13,7 @@
 #include <fcntl.h>
 
 #include "base/format/entry.h"
+#include "base/port/fsprobe.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/pagecache/checkpoint.h"
@@ -33,25 +34,15 @@ differs_by_one_bit(uint32_t level, uint32_t other)
 	return bits == 1;
 }
 
-/* A file that cannot even be opened has the wrong permissions, which is not corruption. */
-static bool
-can_open(FileOps *fs)
-{
-	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
-
-	if (file >= 0)
-		fs->close(fs, file);
-	return file >= 0;
-}
-
 static bool
 is_corrupt(FileOps *fs, const WalStateBody *recorded)
 {
 	uint32_t version = 0;
 	Status status = version_file_read(fs, &version);
 
+	/* A file that cannot even be opened has the wrong permissions, which is not corruption. */
 	if (status != RUSD_OK)
-		return status == RUSD_NOT_FOUND || can_open(fs);
+		return status == RUSD_NOT_FOUND || fs_probe(fs, VERSION_FILE_NAME) == 0;
 	return version < recorded->directory_version ||
 		   (version > recorded->program_level &&
 			differs_by_one_bit(version, recorded->directory_version));

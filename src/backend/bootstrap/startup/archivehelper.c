@@ -16,6 +16,7 @@
 #include "base/ipc/process.h"
 #include "base/port/clock.h"
 #include "base/port/fork.h"
+#include "base/port/fsprobe.h"
 #include "base/port/largestatic.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -168,25 +169,15 @@ archive_helper_has_restored(void)
 	return helper_reply.state == ARCHIVE_INSTALLED;
 }
 
-static bool
-archive_helper_has_file(const char *path)
-{
-	int file = my_fs->open(my_fs, path, O_RDONLY);
-
-	if (file >= 0)
-		my_fs->close(my_fs, file);
-	return file != -ENOENT;
-}
-
 /* [start-9] */
 void
 archive_helper_finish_install(void)
 {
-	if (archive_helper_has_file(DATADIR_RECOVERED "/" VERSION_FILE_NAME))
+	if (fs_probe(my_fs, DATADIR_RECOVERED "/" VERSION_FILE_NAME) != -ENOENT)
 	{
 		/* An older version knows nothing of the directory, and may have started a member next to it. */
-		if (archive_helper_has_file(DATADIR_RECOVERED "/" CONTROL_FILE) &&
-			archive_helper_has_file(CONTROL_FILE))
+		if (fs_probe(my_fs, DATADIR_RECOVERED "/" CONTROL_FILE) != -ENOENT &&
+			fs_probe(my_fs, CONTROL_FILE) != -ENOENT)
 			log_stop("found both a member and an unfinished restore: move the named directory away",
 					 LOG_TEXT("path", my_folder), LOG_TEXT("directory", DATADIR_RECOVERED));
 		if (!staging_move_in(my_folder, DATADIR_RECOVERED))

@@ -18,6 +18,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/port/clock.h"
+#include "base/port/fsprobe.h"
 #include "base/port/largestatic.h"
 #include "base/port/resolve.h"
 #include "base/utils/advice.h"
@@ -262,11 +263,7 @@ bootstrap(Shm *shm, const StartupOrders *orders, ArchiveHandler *handler, char *
 static bool
 force_flag_is_stale(const NodeRecovered *found)
 {
-	int file = my_fs->open(my_fs, FORCE_FLAG_FILE, O_RDONLY);
-
-	if (file >= 0)
-		my_fs->close(my_fs, file);
-	return file != -ENOENT && found->configuration.member_count > 1;
+	return fs_probe(my_fs, FORCE_FLAG_FILE) != -ENOENT && found->configuration.member_count > 1;
 }
 
 /* Notes for the next start whether this one had --force-new-cluster, and ends what concerned a bootstrap. */

@@ -21,6 +21,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
+#include "base/port/fsprobe.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -706,16 +707,6 @@ check_compactions(Compare *compare)
 /* raft keeps trying by itself, so a repeated request only repeats the warning. */
 #define REPAIR_RETRY_NS UINT64_C(300000000000)
 
-static bool
-damaged_file_exists(void)
-{
-	int file = my_fs->open(my_fs, DAMAGED_FILE, O_RDONLY);
-
-	if (file >= 0)
-		my_fs->close(my_fs, file);
-	return file != -ENOENT;
-}
-
 /* *differs is valid only if a majority agrees.  Otherwise returns RUSD_NOT_FOUND. */
 static Status
 compare_with_majority(Compare *compare, bool *differs)
@@ -775,8 +766,9 @@ finish_repair(Compare *compare, bool has_alarm)
 		(void) step_failed("clear the alarm",
 						   propose_alarm(&compare->writer, &compare->access, ALARM_DEACTIVATE,
 										 my_shm->recovered->member_id));
-	else if (!damaged_file_exists() || !step_failed("remove the old data file",
-													fs_status(my_fs->unlink(my_fs, DAMAGED_FILE))))
+	else if (fs_probe(my_fs, DAMAGED_FILE) == -ENOENT ||
+			 !step_failed("remove the old data file",
+						  fs_status(my_fs->unlink(my_fs, DAMAGED_FILE))))
 	{
 		compare->has_damaged_file = false;
 		log_info("data matches the majority again");
@@ -882,7 +874,7 @@ compare_main(void)
 	compare.access =
 		(PageAccess){.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	proposal_writer_init(&compare.writer, my_shm, my_slot);
-	compare.has_damaged_file = damaged_file_exists();
+	compare.has_damaged_file = fs_probe(my_fs, DAMAGED_FILE) != -ENOENT;
 	for (size_t i = 0; i < lengthof(timers); i++)
 		timers[i].due_ns = compare_now_ns() + (uint64_t) timers[i].interval_ns;
 	while (!stop_requested)

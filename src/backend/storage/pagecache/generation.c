@@ -18,6 +18,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/port/fsprobe.h"
 #include "checkpoint_int.h"
 
 bool
@@ -101,17 +102,6 @@ empty_file(FileOps *fs, uint64_t generation)
 	return result;
 }
 
-/* That name is a hard link, so emptying the old data file would empty it too. */
-static bool
-keeps_damaged_file(FileOps *fs)
-{
-	int file = fs->open(fs, DAMAGED_FILE, O_RDONLY);
-
-	if (file >= 0)
-		fs->close(fs, file);
-	return file != -ENOENT;
-}
-
 Status
 generation_remove_old(Checkpointer *checkpointer)
 {
@@ -122,8 +112,11 @@ generation_remove_old(Checkpointer *checkpointer)
 		return RUSD_OK;
 	checkpointer->has_old = false;
 	INJECT("install-before-removal");
-	/* A process may still have the file mapped, and would keep its blocks on the disk. */
-	if (!keeps_damaged_file(checkpointer->fs) &&
+	/*
+	 * A process may still have the file mapped, and would keep its blocks on the disk.  But
+	 * DAMAGED_FILE is a hard link, so emptying the old data file would empty it too.
+	 */
+	if (fs_probe(checkpointer->fs, DAMAGED_FILE) == -ENOENT &&
 		empty_file(checkpointer->fs, checkpointer->old_generation) < 0)
 		return RUSD_IO;
 	return fs_status(data_files_remove(checkpointer->fs, checkpointer->old_generation));

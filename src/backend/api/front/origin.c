@@ -14,6 +14,7 @@
 
 #include "api/front/front.h"
 #include "base/utils/config.h"
+#include "base/utils/match.h"
 #include "front_int.h"
 
 #define HOST_BYTES 256
@@ -91,25 +92,15 @@ is_trusted_host(Bytes host)
 		   urls_have_host(config.advertise_client_urls, name);
 }
 
-static bool
-skip_prefix(Bytes *text, const char *prefix)
-{
-	size_t length = strlen(prefix);
-
-	if (text->length < length || memcmp(text->data, prefix, length) != 0)
-		return false;
-	bytes_skip(text, length);
-	return true;
-}
-
 /* WebSocket libraries send the server's own address, some of them always with "http". */
 static bool
 is_own_origin(Bytes origin, Bytes host, bool secured)
 {
 	Bytes name = without_port(host);
-	bool has_tls = skip_prefix(&origin, "https://") || skip_prefix(&origin, "wss://");
+	bool has_tls = bytes_strip_prefix(&origin, "https://") || bytes_strip_prefix(&origin, "wss://");
 
-	if (!has_tls && !skip_prefix(&origin, "http://") && !skip_prefix(&origin, "ws://"))
+	if (!has_tls && !bytes_strip_prefix(&origin, "http://") &&
+		!bytes_strip_prefix(&origin, "ws://"))
 		return false;
 	/* Without a port, the other scheme means another server on this machine. */
 	if (host.length == 0 || (has_tls != secured && name.length == host.length))
@@ -124,9 +115,9 @@ static Bytes
 without_default_port(Bytes origin)
 {
 	Bytes rest = origin;
-	const char *port = skip_prefix(&rest, "https://")  ? ":443"
-					   : skip_prefix(&rest, "http://") ? ":80"
-													   : "";
+	const char *port = bytes_strip_prefix(&rest, "https://")  ? ":443"
+					   : bytes_strip_prefix(&rest, "http://") ? ":80"
+															  : "";
 	size_t length = strlen(port);
 
 	if (rest.length > length && memcmp(rest.data + rest.length - length, port, length) == 0)

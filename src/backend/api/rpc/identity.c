@@ -11,6 +11,7 @@
 #include "api/rpc/rpc.h"
 #include "base/port/crc32c.h"
 #include "base/port/fault.h"
+#include "base/utils/match.h"
 #include "storage/store/skip.h"
 
 /*
@@ -41,12 +42,9 @@
 static Bytes
 token_of(const RpcCall *call)
 {
-	static const char prefix[] = "Bearer ";
-	const size_t length = sizeof(prefix) - 1;
 	Bytes token = call->token;
 
-	if (token.length >= length && memcmp(token.data, prefix, length) == 0)
-		return (Bytes){token.data + length, token.length - length};
+	(void) bytes_strip_prefix(&token, "Bearer ");
 	return token;
 }
 

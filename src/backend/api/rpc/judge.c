@@ -9,6 +9,7 @@
 #include "api/rpc/identity.h"
 #include "api/rpc/methods.h"
 #include "api/rpc/rpc.h"
+#include "base/utils/match.h"
 #include "rpc.pb-c.h"
 #include "storage/store/lease.h"
 
@@ -257,12 +258,6 @@ judge_admin(const Asking *asking)
 	return who->is_admin ? RUSD_OK : RUSD_PERMISSION_DENIED;
 }
 
-static bool
-allow_is_name(Bytes name, const char *text)
-{
-	return name.length == strlen(text) && memcmp(name.data, text, name.length) == 0;
-}
-
 /* Without the role root, users may ask only about themselves and their roles (AUTH-15, AUTH-22). */
 static Status
 judge_own(const Asking *asking, const ProtobufCMessage *request)
@@ -273,12 +268,11 @@ judge_own(const Asking *asking, const ProtobufCMessage *request)
 	if (status == RUSD_OK || who == NULL)
 		return status;
 	if (request->descriptor == &etcdserverpb__auth_user_get_request__descriptor)
-		return allow_is_name(who->name, ((const Etcdserverpb__AuthUserGetRequest *) request)->name)
+		return bytes_are(who->name, ((const Etcdserverpb__AuthUserGetRequest *) request)->name)
 				   ? RUSD_OK
 				   : status;
 	for (uint32_t i = 0; i < who->role_count; i++)
-		if (allow_is_name(who->roles[i],
-						  ((const Etcdserverpb__AuthRoleGetRequest *) request)->role))
+		if (bytes_are(who->roles[i], ((const Etcdserverpb__AuthRoleGetRequest *) request)->role))
 			return RUSD_OK;
 	return status;
 }

@@ -21,6 +21,7 @@
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "bootstrap/startup/waiting.h"
 #include "network/sandbox/confine.h"
 #include "replication/history/awaited.h"
@@ -212,12 +213,6 @@ check_conflicts(ReportCollector *collector)
 	return collector->is_incomplete ? ROUND_INCOMPLETE : ROUND_COMPLETE;
 }
 
-static bool
-has_prefix(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* [takeover-2] */
 static Round
 accept_decision(const ReportCollector *collector, const ProbeReport *response, Decision *decision)
@@ -235,7 +230,7 @@ accept_decision(const ReportCollector *collector, const ProbeReport *response, D
 static bool
 has_finished(const ProbeReport *response)
 {
-	return response->state != PROBE_ETCD || has_prefix(response->extra, AWAITED_PREFIX);
+	return response->state != PROBE_ETCD || text_has_prefix(response->extra, AWAITED_PREFIX);
 }
 
 /* Takes the response of the member at this position.  ROUND_INCOMPLETE: the round continues. */
@@ -246,7 +241,7 @@ take_response(ReportCollector *collector, uint32_t position, const ProbeReport *
 	const EtcdMember *member = &collector->located->members[position];
 	TakeoverCopy *copy = &collector->copies[position];
 	StartReason why = REASON_TAKEOVER_MALFORMED;
-	bool has_decided = has_prefix(response->extra, DECISION_PREFIX);
+	bool has_decided = text_has_prefix(response->extra, DECISION_PREFIX);
 	TakeoverReport recorded;
 
 	collector->has_responded[position] = true;
@@ -256,7 +251,7 @@ take_response(ReportCollector *collector, uint32_t position, const ProbeReport *
 		why = REASON_TAKEOVER_FINISHED;
 	else if (has_decided)
 		return accept_decision(collector, response, decision);
-	else if (has_prefix(response->extra, ABSTAINS_PREFIX))
+	else if (text_has_prefix(response->extra, ABSTAINS_PREFIX))
 		why = REASON_TAKEOVER_ABSTAINS;
 	else if (copy_decode(response->extra, copy) && copy->report.member_id == member->id)
 		return ROUND_INCOMPLETE;
@@ -272,7 +267,7 @@ check_removed(ReportCollector *collector, const EtcdMember *address, const Probe
 	const char *text = response->extra;
 	TakeoverReport report;
 
-	text += has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
+	text += text_has_prefix(text, ABSTAINS_PREFIX) ? strlen(ABSTAINS_PREFIX) : 0;
 	if (has_finished(response))
 		note_wait(collector, address, REASON_TAKEOVER_FINISHED, "");
 	else if (!etcd_members_was_removed(&collector->etcd->members, response->member_id) ||
@@ -544,7 +539,7 @@ has_accepted(const ProbeReport *response, const EtcdDirectory *etcd, uint64_t or
 		return false;
 	if (origin == 0)
 		return response->state == PROBE_MEMBER;
-	return has_prefix(response->extra, AWAITED_PREFIX) &&
+	return text_has_prefix(response->extra, AWAITED_PREFIX) &&
 		   numbers_decode(response->extra + strlen(AWAITED_PREFIX), &awaited, sizeof(awaited)) !=
 			   NULL &&
 		   awaited == origin;

@@ -20,6 +20,7 @@
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
@@ -171,14 +172,6 @@ takeover_fence(const TakeoverPaths *paths)
 	return in_directory(paths->wal, create_fence, "could not create the fence that keeps etcd out");
 }
 
-static bool
-has_suffix(const char *name, const char *suffix)
-{
-	const char *dot = strrchr(name, '.');
-
-	return dot != NULL && strcmp(dot, suffix) == 0;
-}
-
 /* The names that etcd uses in either directory.  --wal-dir may contain other things too. */
 static bool
 is_etcd_file(const char *name)
@@ -187,7 +180,7 @@ is_etcd_file(const char *name)
 	bool matches = strcmp(name, ETCD_DATABASE) == 0;
 
 	for (size_t i = 0; i < lengthof(suffixes); i++)
-		matches |= has_suffix(name, suffixes[i]);
+		matches |= text_has_extension(name, suffixes[i]);
 	return matches && !datadir_is_of_log(name) && strcmp(name, ETCDLOG_FENCE) != 0;
 }
 

@@ -24,6 +24,7 @@
 #include "base/utils/arena.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
@@ -109,14 +110,6 @@ resolve_link(const char *path)
 	return fs_follow(AT_FDCWD, path, target) == target ? join_path(target, ".") : path;
 }
 
-static bool
-has_suffix(const char *name, const char *suffix)
-{
-	const char *dot = strrchr(name, '.');
-
-	return dot != NULL && strcmp(dot, suffix) == 0;
-}
-
 /* ---- which files: any of the directories may also hold those of other programs ---- */
 
 static bool
@@ -136,8 +129,9 @@ is_set_aside_name(const char *name)
 static bool
 is_wal_or_snap_name(const char *name)
 {
-	return datadir_is_of_log(name) || has_suffix(name, ".wal") || has_suffix(name, ".snap") ||
-		   has_suffix(name, ".db") || has_suffix(name, ".broken") || strcmp(name, "db") == 0 ||
+	return datadir_is_of_log(name) || text_has_extension(name, ".wal") ||
+		   text_has_extension(name, ".snap") || text_has_extension(name, ".db") ||
+		   text_has_extension(name, ".broken") || strcmp(name, "db") == 0 ||
 		   strcmp(name, DATADIR_ETCD_OLD) == 0 || strcmp(name, WALDIR_COPY_MARK) == 0 ||
 		   strcmp(name, strrchr(SNAPDB_RECEIPT, '/') + 1) == 0 ||
 		   strcmp(name, strrchr(DATADIR_MEMBER_MARK, '/') + 1) == 0 ||

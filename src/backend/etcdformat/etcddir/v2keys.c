@@ -11,6 +11,7 @@
 
 #include <jansson.h>
 
+#include "base/utils/match.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/etcddir/v2keys.h"
 
@@ -84,18 +85,11 @@ read_request(Bytes message, RecordField fields[V2_FIELD_COUNT])
 }
 
 static bool
-has_method(const RecordField *request, const char *method)
-{
-	Bytes found = request[V2_METHOD].bytes;
-
-	return found.length == strlen(method) && memcmp(found.data, method, found.length) == 0;
-}
-
-static bool
 is_write(const RecordField *request)
 {
-	return has_method(request, "PUT") || has_method(request, "POST") ||
-		   has_method(request, "DELETE");
+	return bytes_are(request[V2_METHOD].bytes, "PUT") ||
+		   bytes_are(request[V2_METHOD].bytes, "POST") ||
+		   bytes_are(request[V2_METHOD].bytes, "DELETE");
 }
 
 void
@@ -114,12 +108,12 @@ v2_keys_apply(V2Keys *keys, Bytes entry)
 		return;
 	/* etcd chooses the name for a POST, so only a delete of its directory removes that key here. */
 	if (asprintf(&path, "%.*s%s", (int) name.length, (const char *) name.data,
-				 has_method(request, "POST") ? "/" : "") < 0)
+				 bytes_are(request[V2_METHOD].bytes, "POST") ? "/" : "") < 0)
 	{
 		keys->is_incomplete = true;
 		return;
 	}
-	if (is_below(path, KEYS_ROOT) && !has_method(request, "DELETE"))
+	if (is_below(path, KEYS_ROOT) && !bytes_are(request[V2_METHOD].bytes, "DELETE"))
 	{
 		if (request[V2_DIR].value == 0)
 			add_path(keys, path);

@@ -8,13 +8,8 @@
 
 #include <openssl/evp.h>
 
+#include "base/utils/match.h"
 #include "etcdformat/ids/ids.h"
-
-static int
-compare_urls(const void *left, const void *right)
-{
-	return strcmp(*(char *const *) left, *(char *const *) right);
-}
 
 /* Ends the digest and returns its first eight bytes as a big-endian number. */
 static uint64_t
@@ -40,7 +35,7 @@ member_id_compute(char *const *urls, uint32_t count, const char *token)
 	Check(sorted != NULL && context != NULL);
 	Check(EVP_DigestInit_ex(context, EVP_sha1(), NULL) == 1);
 	memcpy(sorted, urls, count * sizeof(char *));
-	qsort(sorted, count, sizeof(char *), compare_urls);
+	qsort(sorted, count, sizeof(char *), compare_texts);
 	for (uint32_t i = 0; i < count; i++)
 		Check(EVP_DigestUpdate(context, sorted[i], strlen(sorted[i])) == 1);
 	Check(EVP_DigestUpdate(context, token, strlen(token)) == 1);

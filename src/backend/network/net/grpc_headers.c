@@ -9,6 +9,7 @@
  */
 #include "rusd.h"
 
+#include "base/utils/match.h"
 #include "net_int.h"
 
 /* The longest header whose buffers are kept for the next request. */
@@ -301,12 +302,6 @@ fail_timeout(NetStream *stream, GrpcTimeout problem)
 		text.length--;
 	fail_quoted(stream, "400", CODE_INTERNAL, texts[problem], text,
 				problem == GRPC_TIMEOUT_DIGITS ? ": invalid syntax" : "");
-}
-
-static bool
-bytes_are(Bytes have, const char *want)
-{
-	return have.length == strlen(want) && memcmp(have.data, want, have.length) == 0;
 }
 
 /* If unknown_method() says that there is no such method, fails the call and returns true. */

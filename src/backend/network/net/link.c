@@ -19,6 +19,7 @@
 #include <nghttp2/nghttp2.h>
 #include <stdarg.h>
 
+#include "base/utils/match.h"
 #include "base/utils/percent.h"
 #include "h2_glitch.h"
 #include "network/net/grpc_frame.h"
@@ -423,12 +424,6 @@ link_on_begin_headers(nghttp2_session *ng, const nghttp2_frame *frame, void *arg
 			   : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
-static bool
-name_is(const uint8_t *name, size_t length, const char *want)
-{
-	return length == strlen(want) && memcmp(name, want, length) == 0;
-}
-
 /*
  * Cuts a text that is too long.  That does no harm, because all texts that members send are short
  * enough.
@@ -455,15 +450,15 @@ link_on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *n
 	if (call == NULL || call->has_ended)
 		return 0;
 	/* nghttp2 terminates each value with a NUL byte, and limits it to 64 KiB. */
-	if (name_is(name, name_length, ":path"))
+	if (bytes_are((Bytes){name, name_length}, ":path"))
 		keep_text(link->path, sizeof(link->path), value, value_length);
-	else if (name_is(name, name_length, ":status"))
+	else if (bytes_are((Bytes){name, name_length}, ":status"))
 		call->http_status = atoi((const char *) value);
-	else if (name_is(name, name_length, "origin"))
+	else if (bytes_are((Bytes){name, name_length}, "origin"))
 		link->has_origin = !link->dials;
-	else if (name_is(name, name_length, "grpc-status"))
+	else if (bytes_are((Bytes){name, name_length}, "grpc-status"))
 		call->grpc_code = atoi((const char *) value);
-	else if (name_is(name, name_length, "grpc-message"))
+	else if (bytes_are((Bytes){name, name_length}, "grpc-message"))
 	{
 		free(call->text);
 		call->text = calloc(1, value_length + 1);

@@ -16,6 +16,7 @@
 
 #include <openssl/pem.h>
 
+#include "base/utils/match.h"
 #include "tls_int.h"
 
 #define DER_SEQUENCE 0x30
@@ -49,13 +50,6 @@ typedef struct FileKind
 } FileKind;
 
 /* ==== files and their blocks ==== */
-
-static bool
-has_label(const PemBlock *block, const char *label)
-{
-	return block->label.length == strlen(label) &&
-		   memcmp(block->label.data, label, block->label.length) == 0;
-}
 
 /* Is the label `words`, alone or after other words? */
 static bool
@@ -167,7 +161,7 @@ tls_files_load(const char *path, const FileKind *kind, Found *found, char *messa
 static bool
 has_certificate_label(const PemBlock *block)
 {
-	return has_label(block, PEM_STRING_X509) || has_label(block, PEM_STRING_X509_OLD);
+	return bytes_are(block->label, PEM_STRING_X509) || bytes_are(block->label, PEM_STRING_X509_OLD);
 }
 
 /* Takes ownership of the certificate. */
@@ -188,7 +182,7 @@ take_own_certificate(Found *found, const PemBlock *block)
 	const uint8_t *bytes = block->der.data;
 	X509 *certificate;
 
-	if (has_label(block, PEM_STRING_X509_TRUSTED))
+	if (bytes_are(block->label, PEM_STRING_X509_TRUSTED))
 		skip_block(found, block, TRUSTED_FORMAT);
 	if (!has_certificate_label(block))
 		return NULL;
@@ -211,7 +205,7 @@ take_ca(Found *found, const PemBlock *block)
 		(has_certificate_label(block) || bytes == block->der.data + block->der.length))
 		return add_certificate(found, certificate);
 	X509_free(certificate);
-	if (has_label(block, PEM_STRING_X509_TRUSTED))
+	if (bytes_are(block->label, PEM_STRING_X509_TRUSTED))
 		return TRUSTED_FORMAT;
 	return has_certificate_label(block) ? "a certificate is corrupt" : NULL;
 }
@@ -298,7 +292,7 @@ take_pair_key(Found *found, const PemBlock *block)
 {
 	if (!label_ends_with(block, PEM_STRING_PKCS8INF) || parse_private_key(found, block))
 		return NULL;
-	if (block->is_encrypted || has_label(block, PEM_STRING_PKCS8))
+	if (block->is_encrypted || bytes_are(block->label, PEM_STRING_PKCS8))
 		return "the key is encrypted; decrypt it with openssl pkey";
 	return "the key is corrupt or of an unknown type";
 }
@@ -404,7 +398,7 @@ take_list(Found *found, const PemBlock *block)
 	const uint8_t *bytes = block->der.data;
 	X509_CRL *list;
 
-	if (!has_label(block, PEM_STRING_X509_CRL))
+	if (!bytes_are(block->label, PEM_STRING_X509_CRL))
 		return NULL;
 	list = d2i_X509_CRL(NULL, &bytes, (long) block->der.length);
 	if (list == NULL || sk_X509_CRL_push(found->lists, list) == 0)
@@ -468,14 +462,14 @@ add_system_ca(Found *found, const PemBlock *block)
 static const char *
 take_system_ca(Found *found, const PemBlock *block)
 {
-	return has_label(block, PEM_STRING_X509) ? add_system_ca(found, block) : NULL;
+	return bytes_are(block->label, PEM_STRING_X509) ? add_system_ca(found, block) : NULL;
 }
 
 /* For the files that OpenSSL reads too, in which its own labels count. */
 static const char *
 take_openssl_ca(Found *found, const PemBlock *block)
 {
-	return has_certificate_label(block) || has_label(block, PEM_STRING_X509_TRUSTED)
+	return has_certificate_label(block) || bytes_are(block->label, PEM_STRING_X509_TRUSTED)
 			   ? add_system_ca(found, block)
 			   : NULL;
 }

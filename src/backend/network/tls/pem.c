@@ -12,6 +12,7 @@
 #include "rusd.h"
 
 #include "base/utils/base64.h"
+#include "base/utils/match.h"
 #include "tls_int.h"
 
 #define BEGIN "-----BEGIN "
@@ -23,17 +24,6 @@ static bool
 pem_contains(Bytes line, const char *text)
 {
 	return memmem(line.data, line.length, text, strlen(text)) != NULL;
-}
-
-static bool
-pem_strip_prefix(Bytes *line, const char *prefix)
-{
-	size_t length = strlen(prefix);
-
-	if (line->length < length || memcmp(line->data, prefix, length) != 0)
-		return false;
-	bytes_skip(line, length);
-	return true;
 }
 
 static bool
@@ -53,7 +43,7 @@ pem_strip_indentation(Bytes *line)
 {
 	size_t before = line->length;
 
-	while (pem_strip_prefix(line, " ") || pem_strip_prefix(line, "\t"))
+	while (bytes_strip_prefix(line, " ") || bytes_strip_prefix(line, "\t"))
 		continue;
 	return line->length < before;
 }
@@ -118,7 +108,7 @@ pem_read_body(PemReader *reader, PemBlock *block)
 	{
 		bool is_indented = pem_strip_indentation(&line);
 
-		if (pem_strip_prefix(&line, END))
+		if (bytes_strip_prefix(&line, END))
 			return is_indented && !reader->allows_indentation ? "the block's END line is indented"
 															  : pem_check_end(line, &state, block);
 		if (pem_contains(line, BEGIN))
@@ -141,7 +131,7 @@ pem_read_label(Bytes line, PemBlock *block)
 {
 	if (pem_contains(line, END))
 		return "BEGIN and END are on one line: restore the line breaks";
-	if (!pem_strip_prefix(&line, BEGIN))
+	if (!bytes_strip_prefix(&line, BEGIN))
 		return "other text precedes BEGIN";
 	if (!pem_strip_dashes(&line))
 		return "the BEGIN line does not end with 5 dashes";
@@ -156,14 +146,14 @@ pem_next(PemReader *reader, PemBlock *block)
 	{
 		bool is_indented;
 
-		(void) pem_strip_prefix(&line, BYTE_ORDER_MARK);
+		(void) bytes_strip_prefix(&line, BYTE_ORDER_MARK);
 		is_indented = pem_strip_indentation(&line);
-		if (pem_strip_prefix(&line, "#"))
+		if (bytes_strip_prefix(&line, "#"))
 			continue; /* a block that is commented out is not malformed */
 		*block = (PemBlock){.line = reader->line, .der = {reader->buffer, 0}};
 		if (pem_contains(line, BEGIN))
 			block->error = pem_read_label(line, block);
-		else if (pem_strip_prefix(&line, END))
+		else if (bytes_strip_prefix(&line, END))
 			block->error = "END without a BEGIN line";
 		else
 			continue;

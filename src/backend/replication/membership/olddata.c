@@ -14,6 +14,7 @@
 #include <fcntl.h>
 
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "replication/history/fence.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
@@ -37,15 +38,9 @@ typedef struct Listing
 } Listing;
 
 static bool
-begins_with(const char *name, const char *prefix)
-{
-	return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
-static bool
 is_numbered(const char *name, const char *prefix)
 {
-	return begins_with(name, prefix) &&
+	return text_has_prefix(name, prefix) &&
 		   name[strlen(prefix) + strspn(name + strlen(prefix), "0123456789.")] == '\0';
 }
 
@@ -57,7 +52,7 @@ is_member_file(const char *name)
 
 	return strcmp(name, CONTROL_FILE) == 0 || strcmp(name, CONTROL_FILE ".new") == 0 ||
 		   is_numbered(name, "data.") || is_numbered(name, "map.") ||
-		   begins_with(name, FENCE_FILE_PREFIX) || strcmp(name, ORIGINAL_FILE) == 0 ||
+		   text_has_prefix(name, FENCE_FILE_PREFIX) || strcmp(name, ORIGINAL_FILE) == 0 ||
 		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
 		   wal_segment_parse(name, &sequence, &first_index);
 }
@@ -65,13 +60,13 @@ is_member_file(const char *name)
 static bool
 is_old_file(const char *name)
 {
-	return begins_with(name, OLDDATA_PREFIX) && strcmp(strrchr(name, '.'), SUFFIX) == 0;
+	return text_has_prefix(name, OLDDATA_PREFIX) && strcmp(strrchr(name, '.'), SUFFIX) == 0;
 }
 
 static bool
 is_history_marker(const char *name)
 {
-	return begins_with(name, MARKER_HISTORY);
+	return text_has_prefix(name, MARKER_HISTORY);
 }
 
 static void
@@ -116,7 +111,7 @@ sweep_directory(FileOps *fs, const char *directory, Selector *selects, const cha
 
 			(void) snprintf(from, sizeof(from), "%s%s", prefix, listing.names[i]);
 			(void) snprintf(to, sizeof(to), "%s%s%s%s", prefix,
-							begins_with(listing.names[i], OLDDATA_PREFIX) ? "" : OLDDATA_PREFIX,
+							text_has_prefix(listing.names[i], OLDDATA_PREFIX) ? "" : OLDDATA_PREFIX,
 							listing.names[i], suffix);
 			if (kept != NULL)
 				*kept += olddata_size(fs, from);

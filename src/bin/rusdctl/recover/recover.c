@@ -13,6 +13,7 @@
 #include "../selection.h"
 #include "../timeoption.h"
 #include "base/port/clock.h"
+#include "base/utils/match.h"
 #include "recover.h"
 
 /*
@@ -137,12 +138,6 @@ given_origin(Plan *plan)
 
 /* ---- the selection ---- */
 
-static int
-compare_arguments(const void *a, const void *b)
-{
-	return strcmp(*(char *const *) a, *(char *const *) b);
-}
-
 static void
 select_range(Plan *plan, char *argument)
 {
@@ -163,7 +158,7 @@ static void
 select_ranges(Plan *plan, size_t count, char **arguments)
 {
 	plan->ranges = ctl_alloc(Max(count, 1) * sizeof(*plan->ranges));
-	qsort(arguments, count, sizeof(*arguments), compare_arguments);
+	qsort(arguments, count, sizeof(*arguments), compare_texts);
 	for (size_t i = 0; i < count; i++)
 		select_range(plan, arguments[i]);
 	if (count == 0)

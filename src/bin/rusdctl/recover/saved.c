@@ -26,6 +26,7 @@
 #include "base/port/scratch.h"
 #include "base/utils/glob.h"
 #include "base/utils/instant.h"
+#include "base/utils/match.h"
 #include "recover.h"
 
 #define SAVED_MAGIC "rusd-source-1"
@@ -167,12 +168,6 @@ name_prefix(const Origin *origin, const Plan *plan)
 	digest_end(digest, hash);
 	memcpy(&start, hash, sizeof(start));
 	return ctl_printf(NAME_PREFIX "%" PRIx64 "-%016" PRIx64 ".", plan->cluster_id, start);
-}
-
-static bool
-begins_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* ---- the header ---- */
@@ -537,7 +532,8 @@ warn_of_other(const char *path, int descriptor, const Plan *plan)
 static int
 is_saved_name(const struct dirent *entry)
 {
-	return begins_with(entry->d_name, NAME_PREFIX) || begins_with(entry->d_name, PART_PREFIX);
+	return text_has_prefix(entry->d_name, NAME_PREFIX) ||
+		   text_has_prefix(entry->d_name, PART_PREFIX);
 }
 
 static List
@@ -573,12 +569,12 @@ saved_find(Origin *origin, Plan *plan, bool will_apply)
 
 		if (descriptor < 0)
 			continue;
-		if (found == NULL && begins_with(name, prefix))
+		if (found == NULL && text_has_prefix(name, prefix))
 		{
 			found = try_candidate(path, descriptor, about.st_mtime, origin, plan, will_apply);
 			continue;
 		}
-		if (begins_with(name, NAME_PREFIX))
+		if (text_has_prefix(name, NAME_PREFIX))
 		{
 			warn_of_other(path, descriptor, plan);
 			continue;

@@ -16,6 +16,7 @@
 #include "base/port/fault.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "storage/store/declared.h"
 
 /* ---- parsing ---- */
@@ -126,13 +127,6 @@ declared_add(DeclaredList *list, char *name, char *error)
 	return true;
 }
 
-/* Also compares members, which begin with their name. */
-static int
-declared_compare(const void *left, const void *right)
-{
-	return strcmp(*(const char *const *) left, *(const char *const *) right);
-}
-
 bool
 declared_parse(const char *text, DeclaredList *list, char error[DECLARED_ERROR_BYTES])
 {
@@ -148,10 +142,10 @@ declared_parse(const char *text, DeclaredList *list, char error[DECLARED_ERROR_B
 			return false;
 	if (list->count == 0)
 		return declared_refuse(error, "the list is empty");
-	qsort(list->members, list->count, sizeof(list->members[0]), declared_compare);
+	qsort(list->members, list->count, sizeof(list->members[0]), compare_texts);
 	for (DeclaredMember *member = list->members; member < list->members + list->count; member++)
 	{
-		qsort(member->urls, member->url_count, sizeof(member->urls[0]), declared_compare);
+		qsort(member->urls, member->url_count, sizeof(member->urls[0]), compare_texts);
 		/* The result is no longer than the input. */
 		for (uint32_t i = 0; i < member->url_count; i++)
 			used += (size_t) snprintf(list->text + used, sizeof(list->text) - used, "%s%s=%s",

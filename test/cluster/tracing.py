@@ -326,6 +326,19 @@ def test_no_plaintext(program, collector, variables):
     assert not is_exported(program, collector, otlp(**variables), "--strict-security")
 
 
+@pytest.mark.parametrize("name, value", [("INSECURE", "1"), ("TRACES_INSECURE", "false"), ("ENDPOINT", "https://user:secret@localhost"),
+                                         ("TRACES_CERTIFICATE", "missing")])
+def test_the_variable_that_selects_tls_is_logged(program, collector, name, value):
+    with Node(program, tracing_flags(collector.address), otlp(INSECURE="true") | otlp(**{name: value})) as node:
+        node.tells('selects TLS for traces","environment-variable":"OTEL_EXPORTER_OTLP_%s"' % name, "the variable is named")
+        assert not node.logged("secret")
+
+
+def test_binary_headers(program, collector):
+    assert is_exported(program, collector, otlp(HEADERS="Tenant-BIN = shop:eu ,raw-bin=%20%00%ff%0A%20,empty-bin=,bin=a,x-binary=b"))
+    assert collector.headers == {"tenant-bin": b"shop:eu", "raw-bin": b" \0\xff\n ", "empty-bin": b"", "bin": "a", "x-binary": "b"}
+
+
 def test_plaintext_and_headers(program, collector):
     assert is_exported(program, collector, otlp(ENDPOINT="http://localhost", INSECURE="false", TRACES_INSECURE="TRUE", HEADERS="general=1",
                                                 TRACES_HEADERS=" Authorization = Bearer%20a=b ,no value,line=a%0Ab,x-tenant=7"))

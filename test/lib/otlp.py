@@ -77,7 +77,7 @@ class Collector(Sink):
             missing("opentelemetry-proto (make venv)")
         self.spans: list[Span] = []
         self.received = b""
-        self.headers: dict[str, str] = {}
+        self.headers: dict[str, str | bytes] = {}
 
     def export(self, request: bytes, context: Any) -> bytes:
         self.received += request

@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 
+#include "base/utils/base64.h"
 #include "base/utils/log.h"
 #include "base/utils/percent.h"
 #include "monitoring/tracing/tracer.h"
@@ -26,24 +27,42 @@ trim_spaces(char *text)
 	return text;
 }
 
-/* Returns the variable for traces, or else the general one.  The copy outlives the environment. */
-static char *
+typedef struct Variable
+{
+	char name[64];
+	char *value; /* a copy, which outlives the environment; "" if unset */
+} Variable;
+
+/* Returns the variable for traces, or else the general one. */
+static Variable
 otlp_variable(Arena *arena, const char *suffix)
 {
-	char name[64], *copy = NULL;
+	Variable found = {0};
 
-	for (int i = 0; i < 2 && (copy == NULL || *copy == '\0'); i++)
+	for (int i = 0; i < 2 && (found.value == NULL || *found.value == '\0'); i++)
 	{
 		const char *value;
 
-		snprintf(name, sizeof(name), "OTEL_EXPORTER_OTLP_%s%s", i == 0 ? "TRACES_" : "", suffix);
-		if ((value = getenv(name)) == NULL)
+		snprintf(found.name, sizeof(found.name), "OTEL_EXPORTER_OTLP_%s%s", i == 0 ? "TRACES_" : "",
+				 suffix);
+		if ((value = getenv(found.name)) == NULL)
 			value = "";
-		copy = arena_alloc(arena, strlen(value) + 1);
-		Check(copy != NULL);
-		copy = trim_spaces(memcpy(copy, value, strlen(value) + 1));
+		found.value = arena_alloc(arena, strlen(value) + 1);
+		Check(found.value != NULL);
+		found.value = trim_spaces(memcpy(found.value, value, strlen(value) + 1));
 	}
-	return copy;
+	return found;
+}
+
+/* gRPC sends a binary value in base64, and asks senders to omit the padding. */
+static char *
+encode_binary(Arena *arena, const char *value, size_t length)
+{
+	char *text = arena_zalloc(arena, BASE64_LENGTH(length) + 1);
+
+	Check(text != NULL);
+	(void) base64_encode(value, length, text);
+	return strsep(&text, "=");
 }
 
 /* Takes "name=value", whose value is percent-encoded. */
@@ -51,6 +70,7 @@ static bool
 add_header(TracerSecurity *security, char *item)
 {
 	char *name = trim_spaces(strsep(&item, "="));
+	const char *suffix = strrchr(name, '-');
 	size_t length;
 
 	for (char *at = name; *at != '\0'; at++)
@@ -58,9 +78,12 @@ add_header(TracerSecurity *security, char *item)
 	if (item == NULL || *name == '\0' || name[strspn(name, TOKEN_CHARACTERS)] != '\0' ||
 		security->header_count == NET_LINK_FIELDS_MAX)
 		return false;
+	item = trim_spaces(item);
 	length = percent_decode(item, strlen(item), item);
 	item[length] = '\0';
-	if (strlen(item) != length || strpbrk(item = trim_spaces(item), "\r\n") != NULL)
+	if (suffix != NULL && strcmp(suffix, "-bin") == 0)
+		item = encode_binary(&security->arena, item, length);
+	else if (strlen(item) != length || strpbrk(item = trim_spaces(item), "\r\n") != NULL)
 		return false;
 	security->headers[security->header_count++] = (NetLinkField){name, item};
 	return true;
@@ -69,7 +92,7 @@ add_header(TracerSecurity *security, char *item)
 static void
 load_headers(TracerSecurity *security, bool is_quiet)
 {
-	char *list = otlp_variable(&security->arena, "HEADERS");
+	char *list = otlp_variable(&security->arena, "HEADERS").value;
 
 	for (int position = 1; list != NULL && *list != '\0'; position++)
 		if (!add_header(security, strsep(&list, ",")) && !is_quiet)
@@ -78,24 +101,32 @@ load_headers(TracerSecurity *security, bool is_quiet)
 					 LOG_INTEGER("position", position));
 }
 
-/* Any variable that asks for TLS wins, because spans contain keys. */
+/* Any variable that asks for TLS wins, because spans contain keys.  Sets *by to the first one. */
 static bool
-wants_tls(Arena *arena, const TlsOptions *options)
+wants_tls(Arena *arena, Variable *by)
 {
-	const char *insecure = otlp_variable(arena, "INSECURE");
+	static const char *const files[] = {"CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"};
 
-	return *options->ca_file != '\0' || *options->cert_file != '\0' || *options->key_file != '\0' ||
-		   strncasecmp(otlp_variable(arena, "ENDPOINT"), "https:", strlen("https:")) == 0 ||
-		   (*insecure != '\0' && strcasecmp(insecure, "true") != 0);
+	for (size_t i = 0; i < lengthof(files); i++)
+	{
+		*by = otlp_variable(arena, files[i]);
+		if (*by->value != '\0')
+			return true;
+	}
+	*by = otlp_variable(arena, "ENDPOINT");
+	if (strncasecmp(by->value, "https:", strlen("https:")) == 0)
+		return true;
+	*by = otlp_variable(arena, "INSECURE");
+	return *by->value != '\0' && strcasecmp(by->value, "true") != 0;
 }
 
 void
 tracer_security_load(TracerSecurity *security, bool is_quiet)
 {
 	Arena *arena = &security->arena;
-	const TlsOptions options = {.cert_file = otlp_variable(arena, "CLIENT_CERTIFICATE"),
-								.key_file = otlp_variable(arena, "CLIENT_KEY"),
-								.ca_file = otlp_variable(arena, "CERTIFICATE"),
+	const TlsOptions options = {.cert_file = otlp_variable(arena, "CLIENT_CERTIFICATE").value,
+								.key_file = otlp_variable(arena, "CLIENT_KEY").value,
+								.ca_file = otlp_variable(arena, "CERTIFICATE").value,
 								.crl_file = "",
 								.allowed_cn = "",
 								.allowed_hostname = "",
@@ -103,8 +134,9 @@ tracer_security_load(TracerSecurity *security, bool is_quiet)
 								.min_version = "",
 								.max_version = ""};
 	char *message = security->error;
+	Variable by;
 
-	security->has_tls = wants_tls(arena, &options);
+	security->has_tls = wants_tls(arena, &by);
 	load_headers(security, is_quiet);
 	if (!security->has_tls)
 		return;
@@ -117,6 +149,8 @@ tracer_security_load(TracerSecurity *security, bool is_quiet)
 		security->context = NULL;
 	if (is_quiet)
 		return;
+	log_info("an environment variable selects TLS for traces",
+			 LOG_TEXT("environment-variable", by.name));
 	if (security->context == NULL)
 		log_warn("cannot use the TLS settings in OTEL_EXPORTER_OTLP_*: no traces are exported "
 				 "until they are valid",

@@ -10,6 +10,7 @@
 
 #include "archiver_int.h"
 #include "base/port/crc32c.h"
+#include "base/port/smallfile.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
@@ -262,16 +263,9 @@ current_archive_id(void)
 static int
 write_small_file(FileOps *fs, const char *path, const void *bytes, size_t length)
 {
-	int file = fs->open(fs, path, O_RDWR | O_CREAT);
-	int result = file < 0 ? file : (int) fs->pwrite(fs, file, bytes, length, 0);
+	int result = fs_write_small(fs, path, O_CREAT, bytes, length);
 
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	if (result >= 0)
-		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
-	if (file >= 0)
-		fs->close(fs, file);
-	return result;
+	return result < 0 ? result : fs->sync_dir(fs, ARCHIVE_FOLDER);
 }
 
 void
@@ -288,14 +282,9 @@ backup_time_save(FileOps *fs, uint64_t wall_ns)
 uint64_t
 backup_time_load(FileOps *fs)
 {
-	int file = fs->open(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, O_RDONLY);
 	BackupTime time = {.wall_ns = 0};
-	ssize_t got;
+	ssize_t got = fs_read_small(fs, ARCHIVE_FOLDER "/" BACKUP_TIME, &time, sizeof(time));
 
-	if (file < 0)
-		return 0;
-	got = fs->pread(fs, file, &time, sizeof(time), 0);
-	fs->close(fs, file);
 	if (got < (ssize_t) sizeof(time.wall_ns))
 		return 0;
 	/* Another archive lacks what was written since it was last in use, if it ever was. */
@@ -308,15 +297,9 @@ backup_time_load(FileOps *fs)
 bool
 archive_claim_load(FileOps *fs, uint64_t history_id, uint64_t *directory_id)
 {
-	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, O_RDONLY);
 	ArchiveClaim claim = {.directory_id = 0};
-	ssize_t got;
+	ssize_t got = fs_read_small(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, &claim, sizeof(claim));
 
-	*directory_id = 0;
-	if (file < 0)
-		return false;
-	got = fs->pread(fs, file, &claim, sizeof(claim), 0);
-	fs->close(fs, file);
 	*directory_id = claim.directory_id;
 	return got >= (ssize_t) offsetof(ArchiveClaim, directory_id) &&
 		   claim.archive_id == current_archive_id() && claim.history_id == history_id;

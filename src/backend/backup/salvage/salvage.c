@@ -12,6 +12,7 @@
 #include "backup/restore/spill.h"
 #include "backup/salvage/salvage.h"
 #include "base/port/largestatic.h"
+#include "base/port/smallfile.h"
 #include "base/utils/config.h"
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
@@ -219,14 +220,10 @@ read_parts_from(Salvage *salvage, uint64_t index)
 static uint64_t
 read_claimed_history(Directory *directory)
 {
-	FileOps *fs = directory->view.data;
-	int file = fs->open(fs, ARCHIVE_FOLDER "/" CLAIMED_NAME, O_RDONLY);
 	ArchiveClaim claim = {.history_id = 0};
 
-	if (file < 0)
-		return 0;
-	(void) fs->pread(fs, file, &claim, sizeof(claim), 0);
-	fs->close(fs, file);
+	(void) fs_read_small(directory->view.data, ARCHIVE_FOLDER "/" CLAIMED_NAME, &claim,
+						 sizeof(claim));
 	return claim.history_id;
 }
 

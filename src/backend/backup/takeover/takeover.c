@@ -16,6 +16,7 @@
 #include "base/ipc/process.h"
 #include "base/port/crc32c.h"
 #include "base/port/largestatic.h"
+#include "base/port/smallfile.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
@@ -235,18 +236,12 @@ save_decision(FileOps *fs, const Decision *decision, const EtcdMembers *located)
 {
 	char *text = *LARGE_STATIC(char[DECISION_FILE_BYTES]);
 	char *urls;
-	int file = fs->open(fs, DATADIR_DECISION, O_RDWR | O_CREAT | O_TRUNC);
-	int64_t result;
 
 	decision_encode(decision, text);
 	urls = text + strlen(text) + 1;
 	addresses_encode(located, urls);
-	result = file < 0 ? file : fs->pwrite(fs, file, text, (size_t) (urls - text) + strlen(urls), 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	if (file >= 0)
-		fs->close(fs, file);
-	return fs_status(result);
+	return fs_status(fs_write_small(fs, DATADIR_DECISION, O_CREAT | O_TRUNC, text,
+									(size_t) (urls - text) + strlen(urls)));
 }
 
 /* Leaves a complete and durable member in the staging directory. */

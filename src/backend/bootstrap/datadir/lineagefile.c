@@ -9,6 +9,7 @@
 #include <fcntl.h>
 
 #include "base/port/crc32c.h"
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/lineagefile.h"
@@ -82,11 +83,8 @@ Lineage
 lineage_file_load(FileOps *fs)
 {
 	Lineage lineage = {.count = 0};
-	int file = fs->open(fs, LINEAGE_PATH, O_RDONLY);
-	ssize_t got = file < 0 ? file : fs->pread(fs, file, &lineage, sizeof(lineage), 0);
+	ssize_t got = fs_read_small(fs, LINEAGE_PATH, &lineage, sizeof(lineage));
 
-	if (file >= 0)
-		fs->close(fs, file);
 	if (got == sizeof(lineage) && lineage.crc == lineage_checksum(lineage) &&
 		lineage.count <= LINEAGE_MAX)
 		return lineage;
@@ -100,22 +98,17 @@ bool
 lineage_file_save(FileOps *fs, Lineage lineage)
 {
 	int result = fs->mkdir(fs, ARCHIVE_FOLDER);
-	int file = result < 0 && result != -EEXIST
-				   ? result
-				   : fs->open(fs, LINEAGE_PATH ".new", O_RDWR | O_CREAT | O_TRUNC);
 
 	lineage.crc = lineage_checksum(lineage);
-	result = file < 0 ? file : (int) fs->pwrite(fs, file, &lineage, sizeof(lineage), 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
+	if (result >= 0 || result == -EEXIST)
+		result =
+			fs_write_small(fs, LINEAGE_PATH ".new", O_CREAT | O_TRUNC, &lineage, sizeof(lineage));
 	if (result >= 0)
 		result = fs->rename(fs, LINEAGE_PATH ".new", LINEAGE_PATH);
 	if (result >= 0)
 		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
 	if (result >= 0)
 		result = fs->sync_dir(fs, ".");
-	if (file >= 0)
-		fs->close(fs, file);
 	if (result < 0)
 		log_warn("could not save what this history replaces: if the archive then needs a choice "
 				 "between histories, a later message has the commands",

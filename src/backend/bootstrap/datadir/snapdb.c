@@ -16,7 +16,7 @@
 #include <fcntl.h>
 
 #include "base/port/crc32c.h"
-#include "base/port/fsprobe.h"
+#include "base/port/smallfile.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
 #include "storage/pagecache/checkpoint.h"
@@ -57,24 +57,14 @@ take_fingerprint(FileOps *fs, int file, Version *version)
 static bool
 read_receipt(FileOps *fs, Receipt *receipt)
 {
-	int file = fs->open(fs, SNAPDB_RECEIPT, O_RDONLY);
-	bool good = file >= 0 && fs->pread(fs, file, receipt, sizeof(*receipt), 0) == sizeof(*receipt);
-
-	if (file >= 0)
-		fs->close(fs, file);
-	return good;
+	return fs_read_small(fs, SNAPDB_RECEIPT, receipt, sizeof(*receipt)) == sizeof(*receipt);
 }
 
 static int
 write_receipt(FileOps *fs, const Receipt *receipt)
 {
-	int file = fs->open(fs, SNAPDB_RECEIPT, O_RDWR | O_CREAT);
-	int result = file < 0 ? file : (int) fs->pwrite(fs, file, receipt, sizeof(*receipt), 0);
+	int result = fs_write_small(fs, SNAPDB_RECEIPT, O_CREAT, receipt, sizeof(*receipt));
 
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	if (file >= 0)
-		fs->close(fs, file);
 	return result < 0 ? result : fs->sync_dir(fs, SNAP_FOLDER);
 }
 

@@ -13,7 +13,7 @@
 #include <fcntl.h>
 
 #include "base/format/entry.h"
-#include "base/port/fsprobe.h"
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/pagecache/checkpoint.h"

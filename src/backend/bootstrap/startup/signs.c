@@ -14,6 +14,7 @@
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
+#include "base/port/smallfile.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
@@ -69,16 +70,10 @@ void
 signs_load(Candidate *candidate)
 {
 	char *text = *LARGE_STATIC(char[SIGNS_BYTES]);
-	int file = my_fs->open(my_fs, SIGN_FILE, O_RDONLY);
 	InitialUrl item;
 
-	if (file == -ENOENT)
+	if (fs_read_small(my_fs, SIGN_FILE, text, SIGNS_BYTES - 1) == -ENOENT)
 		return;
-	if (file >= 0)
-	{
-		(void) my_fs->pread(my_fs, file, text, SIGNS_BYTES - 1, 0);
-		my_fs->close(my_fs, file);
-	}
 	stored_digest = probe_digest(text);
 	candidate->facts.has_unnamed_sign = *text == '\0';
 	for (const char *list = text; config_next_initial(&list, &item);)

@@ -21,7 +21,7 @@
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
 #include "base/port/clock.h"
-#include "base/port/fsprobe.h"
+#include "base/port/smallfile.h"
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "replication/history/awaited.h"
 #include "storage/wal/recovery.h"
@@ -17,15 +18,9 @@ Status
 awaited_save(FileOps *fs, uint64_t origin)
 {
 	const uint64_t record[2] = {origin, ~origin};
-	int file = fs->open(fs, AWAITED_FILE, O_RDWR | O_CREAT | O_TRUNC);
-	int64_t result = file < 0 ? file : fs->pwrite(fs, file, record, sizeof(record), 0);
 
 	Check(origin != 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	if (file >= 0)
-		fs->close(fs, file);
-	return fs_status(Min(result, 0));
+	return fs_status(fs_write_small(fs, AWAITED_FILE, O_CREAT | O_TRUNC, record, sizeof(record)));
 }
 
 Status

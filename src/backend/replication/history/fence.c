@@ -11,6 +11,7 @@
 #include "base/format/entry.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/port/smallfile.h"
 #include "replication/history/fence.h"
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
@@ -65,14 +66,9 @@ fence_read_url(FileOps *fs, uint64_t witness_id, char url[CONFIG_URL_SIZE])
 {
 	char name[FENCE_NAME_BYTES];
 	ssize_t length;
-	int file;
 
 	fence_file_name(witness_id, name);
-	file = fs->open(fs, name, O_RDONLY);
-	if (file < 0)
-		return fs_status(file);
-	length = fs->pread(fs, file, url, CONFIG_URL_SIZE - 1, 0);
-	fs->close(fs, file);
+	length = fs_read_small(fs, name, url, CONFIG_URL_SIZE - 1);
 	if (length < 0)
 		return fs_status(length);
 	url[length] = '\0';
@@ -85,20 +81,11 @@ static Status
 fence_write_url(FileOps *fs, uint64_t witness_id, const char *url)
 {
 	char name[FENCE_NAME_BYTES];
-	int64_t result;
-	int file;
+	int result;
 
 	fence_file_name(witness_id, name);
-	file = fs->open(fs, name, O_RDWR | O_CREAT | O_TRUNC);
-	if (file < 0)
-		return fs_status(file);
-	result = fs->pwrite(fs, file, url, strlen(url), 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	fs->close(fs, file);
-	if (result >= 0)
-		result = fs->sync_dir(fs, ".");
-	return fs_status(Min(result, 0));
+	result = fs_write_small(fs, name, O_CREAT | O_TRUNC, url, strlen(url));
+	return fs_status(result < 0 ? result : fs->sync_dir(fs, "."));
 }
 
 Status

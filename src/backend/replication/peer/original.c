@@ -18,6 +18,7 @@
 #include <fcntl.h>
 
 #include "base/port/fs.h"
+#include "base/port/smallfile.h"
 #include "peer_int.h"
 #include "storage/pagecache/checkpoint.h"
 
@@ -36,15 +37,11 @@ read_control_identity(char identity[FS_IDENTITY_BYTES])
 static bool
 read_recorded_identity(char recorded[FS_IDENTITY_BYTES])
 {
-	int file = my_fs->open(my_fs, ORIGINAL_FILE, O_RDONLY);
 	ssize_t length;
 
 	memset(recorded, 0, FS_IDENTITY_BYTES);
-	if (file < 0)
-		return file == -ENOENT;
-	length = my_fs->pread(my_fs, file, recorded, FS_IDENTITY_BYTES - 1, 0);
-	my_fs->close(my_fs, file);
-	return length >= 0;
+	length = fs_read_small(my_fs, ORIGINAL_FILE, recorded, FS_IDENTITY_BYTES - 1);
+	return length >= 0 || length == -ENOENT;
 }
 
 /* A directory that cannot be verified counts as a copy. */

@@ -13,6 +13,7 @@
 
 #include "base/port/crc32c.h"
 #include "base/port/fault.h"
+#include "base/port/smallfile.h"
 #include "pagecache_int.h"
 #include "storage/pagecache/checkpoint.h"
 
@@ -197,17 +198,11 @@ static Status
 write_first(FileOps *fs, ControlRecord *record)
 {
 	uint8_t copies[CONTROL_COPIES * CONTROL_COPY_BYTES] = {0};
-	int file = fs->open(fs, CONTROL_NEW_FILE, O_RDWR | O_CREAT | O_TRUNC);
-	int64_t result;
+	int result;
 
-	if (file < 0)
-		return fs_status(file);
 	seal(record, 1);
 	memcpy(copies, record, sizeof(*record));
-	result = fs->pwrite(fs, file, copies, sizeof(copies), 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	fs->close(fs, file);
+	result = fs_write_small(fs, CONTROL_NEW_FILE, O_CREAT | O_TRUNC, copies, sizeof(copies));
 	if (result >= 0)
 		result = fs->rename(fs, CONTROL_NEW_FILE, CONTROL_FILE);
 	if (result >= 0)

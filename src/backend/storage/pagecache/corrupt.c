@@ -23,6 +23,7 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 #include "base/port/crc32c.h"
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "pagecache_int.h"
 #include "storage/pagecache/checkpoint.h"
@@ -113,11 +114,8 @@ corrupt_list_set_condition(const CorruptList *list, Shm *shm)
 void
 corrupt_list_load(CorruptList *list, Shm *shm, FileOps *fs)
 {
-	int file = fs->open(fs, CORRUPT_FILE, O_RDONLY);
-	ssize_t got = file < 0 ? file : fs->pread(fs, file, list->pages, sizeof(list->pages), 0);
+	ssize_t got = fs_read_small(fs, CORRUPT_FILE, list->pages, sizeof(list->pages));
 
-	if (file >= 0)
-		fs->close(fs, file);
 	if (got < 0 && got != -ENOENT)
 		log_error("could not read the list of corrupt pages: the data file may be corrupt",
 				  LOG_TEXT("file", CORRUPT_FILE), LOG_ERRNO((int) -got));

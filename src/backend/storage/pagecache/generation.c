@@ -18,7 +18,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
-#include "base/port/fsprobe.h"
+#include "base/port/smallfile.h"
 #include "checkpoint_int.h"
 
 bool

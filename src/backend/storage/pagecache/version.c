@@ -12,6 +12,7 @@
 
 #include <fcntl.h>
 
+#include "base/port/smallfile.h"
 #include "storage/pagecache/checkpoint.h"
 
 #define BESIDE VERSION_FILE_NAME ".new"
@@ -20,18 +21,13 @@ Status
 version_file_read(FileOps *fs, uint32_t *version)
 {
 	char text[16] = "";
-	int file = fs->open(fs, VERSION_FILE_NAME, O_RDONLY);
+	ssize_t got = fs_read_small(fs, VERSION_FILE_NAME, text, sizeof(text) - 1);
 	unsigned long number;
 	char *end;
-	ssize_t got;
 
 	*version = 0;
-	if (file < 0)
-		return file == -ENOENT ? RUSD_NOT_FOUND : fs_status(file);
-	got = fs->pread(fs, file, text, sizeof(text) - 1, 0);
-	fs->close(fs, file);
 	if (got < 0)
-		return fs_status(got);
+		return got == -ENOENT ? RUSD_NOT_FOUND : fs_status(got);
 	number = strtoul(text, &end, 10);
 	if (end == text || strcmp(end, "\n") != 0 || number == 0 || number > UINT32_MAX)
 		return RUSD_INVALID;
@@ -44,16 +40,8 @@ write_version(FileOps *fs, const char *name, int flags, uint32_t version)
 {
 	char text[16];
 	int length = snprintf(text, sizeof(text), "%" PRIu32 "\n", version);
-	int file = fs->open(fs, name, flags);
-	int64_t result = file;
 
-	if (file < 0)
-		return file;
-	result = fs->pwrite(fs, file, text, (size_t) length, 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	fs->close(fs, file);
-	return result;
+	return fs_write_small(fs, name, flags, text, (size_t) length);
 }
 
 Status

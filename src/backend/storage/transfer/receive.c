@@ -22,6 +22,7 @@
 #include "base/ipc/root.h"
 #include "base/port/crc32c.h"
 #include "base/port/fault.h"
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
@@ -721,19 +722,12 @@ write_incoming(TransferReceive *receive)
 {
 	FileOps *fs = receive->fs;
 	TransferIncoming *incoming = receive->incoming;
-	int file = fs->open(fs, INCOMING_SNAPSHOT_NAME, O_RDWR | O_CREAT | O_EXCL);
-	ssize_t result;
+	int result;
 
-	if (file < 0)
-		return fs_status(file);
 	incoming->crc = incoming_checksum(incoming);
-	result = fs->pwrite(fs, file, incoming, incoming_bytes(incoming->bits), 0);
-	if (result >= 0)
-		result = fs->sync(fs, file);
-	fs->close(fs, file);
-	if (result >= 0)
-		result = fs->sync_dir(fs, INCOMING_FOLDER);
-	return fs_status(Min(result, 0));
+	result = fs_write_small(fs, INCOMING_SNAPSHOT_NAME, O_CREAT | O_EXCL, incoming,
+							incoming_bytes(incoming->bits));
+	return fs_status(result < 0 ? result : fs->sync_dir(fs, INCOMING_FOLDER));
 }
 
 Status

@@ -499,13 +499,6 @@ become_owner(const char *data_dir)
 	return setgroups(1, &st.st_gid) == 0 && setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0;
 }
 
-static Status
-hashkv_read_page(PageAccess *access)
-{
-	(void) pager_step(access->arg);
-	return RUSD_OK;
-}
-
 /* What to do with the state of a stopped member. */
 typedef struct MemberJob
 {
@@ -569,7 +562,7 @@ replay_member(Shm *shm, Pager *pager, const MemberJob *job, char *message, size_
 	PageAccess access = {.shm = shm,
 						 .area = shm->areas[PROC_APPLIER],
 						 .slot = PROC_APPLIER,
-						 .wait = hashkv_read_page,
+						 .wait = pager_wait_inline,
 						 .arg = pager};
 	Applier *applier;
 	Status status = applier_create(shm, my_fs, &clock_os, access, -1, &applier);

@@ -287,35 +287,22 @@ settle_orders(void)
 				 LOG_ERRNO(-result));
 }
 
-/* There is no pager process yet. */
-static Status
-startup_read_page(PageAccess *access)
-{
-	(void) pager_step(access->arg);
-	return RUSD_OK;
-}
-
 /* Finds the history ID that the store will have after the whole WAL is applied. */
 static Status
 read_history_id(Shm *shm, uint64_t *id)
 {
 	const NodeRecovered *found = shm->recovered;
-	PageAccess access = {
-		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = startup_read_page};
+	PageAccess access;
 	RootHistory stored = {0};
-	Pager *pager = NULL;
 	Snapshot snapshot;
-	Status status = checkpoint_mark_stored(shm, my_fs);
+	Status status = pager_open_checkpoint(shm, my_fs, tree_page_is_sane, &access);
 
-	if (status == RUSD_OK)
-		status = pager_create(shm, my_fs, tree_page_is_sane, &pager);
-	access.arg = pager;
 	if (status == RUSD_OK && (status = snapshot_pin(&access, &snapshot)) == RUSD_OK)
 	{
 		status = store_read_history(&snapshot, &stored);
 		snapshot_unpin(&snapshot);
 	}
-	pager_destroy(pager);
+	pager_destroy(access.arg);
 	*id = found->forked_id != 0 ? found->forked_id : stored.id != 0 ? stored.id : found->started_id;
 	return status;
 }

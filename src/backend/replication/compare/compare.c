@@ -376,13 +376,6 @@ propose_alarm(ProposalWriter *writer, PageAccess *access, uint32_t action, uint6
  */
 
 static Status
-read_page_inline(PageAccess *access)
-{
-	(void) pager_step(access->arg);
-	return RUSD_OK;
-}
-
-static Status
 run_initial_check(PageAccess *access, uint64_t *member_id)
 {
 	static MemberHashes hashes;
@@ -435,21 +428,14 @@ run_initial_check(PageAccess *access, uint64_t *member_id)
 Status
 compare_at_start(Shm *shm, FileOps *fs, uint64_t *member_id)
 {
-	PageAccess access = {
-		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = read_page_inline};
-	Pager *pager = NULL;
+	PageAccess access;
 	Status status;
 
 	log_info("starting initial corruption check");
-	status = checkpoint_mark_stored(shm, fs);
+	status = pager_open_checkpoint(shm, fs, tree_page_is_sane, &access);
 	if (status == RUSD_OK)
-		status = pager_create(shm, fs, tree_page_is_sane, &pager);
-	if (status == RUSD_OK)
-	{
-		access.arg = pager;
 		status = run_initial_check(&access, member_id);
-	}
-	pager_destroy(pager);
+	pager_destroy(access.arg);
 	return status;
 }
 

@@ -102,25 +102,12 @@ fence_remove(FileOps *fs, uint64_t witness_id)
 /* ---- finding the URL before the applier runs ------------------------------------------------- */
 
 static Status
-fence_load_page(PageAccess *access)
-{
-	(void) pager_step(access->arg); /* the reader of the page gets any error */
-	return RUSD_OK;
-}
-
-static Status
 find_in_checkpoint(Shm *shm, FileOps *fs, uint64_t witness_id, StoreMember *member)
 {
-	PageAccess access = {
-		.shm = shm, .area = shm->areas[PROC_PAGER], .slot = PROC_PAGER, .wait = fence_load_page};
+	PageAccess access;
 	Snapshot snapshot;
-	Pager *pager = NULL;
-	Status status = checkpoint_mark_stored(shm, fs);
+	Status status = pager_open_checkpoint(shm, fs, tree_page_is_sane, &access);
 
-	if (status != RUSD_OK)
-		return status;
-	status = pager_create(shm, fs, tree_page_is_sane, &pager);
-	access.arg = pager;
 	if (status == RUSD_OK)
 		status = snapshot_pin(&access, &snapshot);
 	if (status == RUSD_OK)
@@ -128,7 +115,7 @@ find_in_checkpoint(Shm *shm, FileOps *fs, uint64_t witness_id, StoreMember *memb
 		status = store_next_member(&snapshot, witness_id - 1, member);
 		snapshot_unpin(&snapshot);
 	}
-	pager_destroy(pager);
+	pager_destroy(access.arg);
 	return status;
 }
 

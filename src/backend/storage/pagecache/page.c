@@ -323,3 +323,19 @@ checkpoint_mark_stored(Shm *shm, FileOps *fs)
 	free(used);
 	return status;
 }
+
+Status
+pager_open_checkpoint(Shm *shm, FileOps *fs, PageIsSane is_sane, PageAccess *access)
+{
+	Pager *pager = NULL;
+	Status status = checkpoint_mark_stored(shm, fs);
+
+	if (status == RUSD_OK)
+		status = pager_create(shm, fs, is_sane, &pager);
+	*access = (PageAccess){.shm = shm,
+						   .area = shm->areas[PROC_PAGER],
+						   .slot = PROC_PAGER,
+						   .wait = pager_wait_inline,
+						   .arg = pager};
+	return status;
+}

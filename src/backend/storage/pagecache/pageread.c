@@ -619,3 +619,10 @@ pager_step(Pager *pager)
 	review_corrupt(pager);
 	return pager->has_lost_page ? RUSD_DAMAGED : status;
 }
+
+Status
+pager_wait_inline(PageAccess *access)
+{
+	(void) pager_step(access->arg); /* the reader of the page gets any error */
+	return RUSD_OK;
+}

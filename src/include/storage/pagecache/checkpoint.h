@@ -215,5 +215,9 @@ extern Status checkpoint_read_used(FileOps *fs, const ControlRecord *record, uin
 extern void corrupt_pages_recover(Shm *shm, FileOps *fs);
 /* Makes the pages of the checkpoint readable before the applier runs.  Startup process only. */
 extern Status checkpoint_mark_stored(Shm *shm, FileOps *fs);
+/* PageAccess.wait where no pager process runs.  access->arg is a Pager. */
+extern Status pager_wait_inline(PageAccess *access);
+/* Does checkpoint_mark_stored(), for such an access.  Even after a failure, destroy access->arg. */
+extern Status pager_open_checkpoint(Shm *shm, FileOps *fs, PageIsSane is_sane, PageAccess *access);
 
 #endif /* PAGECACHE_CHECKPOINT_H */

@@ -222,12 +222,7 @@ witness_load_certificates(Witness *witness)
 						  .cert_file = settings->cert_file,
 						  .key_file = settings->key_file,
 						  .ca_file = settings->ca_file,
-						  .crl_file = "",
-						  .allowed_cn = "",
-						  .allowed_hostname = "",
-						  .cipher_suites = "",
-						  .min_version = "",
-						  .max_version = ""};
+						  TLS_DEFAULT_POLICY};
 	bool is_first = witness->context == NULL, has_changed = is_first;
 	TlsContext *context = NULL;
 	TlsReload reload;

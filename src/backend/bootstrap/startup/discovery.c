@@ -254,13 +254,8 @@ load_certificates(char error[PEER_ERROR_SIZE])
 	const TlsOptions options = {.cert_file = config.discovery_cert,
 								.key_file = config.discovery_key,
 								.ca_file = config.discovery_cacert,
-								.crl_file = "",
 								.skip_verify = config.discovery_insecure_skip_tls_verify,
-								.allowed_cn = "",
-								.allowed_hostname = "",
-								.cipher_suites = "",
-								.min_version = "",
-								.max_version = ""};
+								TLS_DEFAULT_POLICY};
 
 	for (int i = 0; i < servers.count; i++)
 	{

@@ -127,12 +127,7 @@ tracer_security_load(TracerSecurity *security, bool is_quiet)
 	const TlsOptions options = {.cert_file = otlp_variable(arena, "CLIENT_CERTIFICATE").value,
 								.key_file = otlp_variable(arena, "CLIENT_KEY").value,
 								.ca_file = otlp_variable(arena, "CERTIFICATE").value,
-								.crl_file = "",
-								.allowed_cn = "",
-								.allowed_hostname = "",
-								.cipher_suites = "",
-								.min_version = "",
-								.max_version = ""};
+								TLS_DEFAULT_POLICY};
 	char *message = security->error;
 	Variable by;
 

@@ -77,12 +77,7 @@ are_good(const SelfSigned *files)
 						  .cert_file = files->cert_file,
 						  .key_file = files->key_file,
 						  .ca_file = "",
-						  .crl_file = "",
-						  .allowed_cn = "",
-						  .allowed_hostname = "",
-						  .cipher_suites = "",
-						  .min_version = "",
-						  .max_version = ""};
+						  TLS_DEFAULT_POLICY};
 	char message[512];
 	TlsContext *context;
 	bool good;

@@ -55,6 +55,11 @@ typedef struct TlsOptions
 	bool is_secret;            /* see tls_options_use_secret() */
 } TlsOptions;
 
+/* In an initializer: no CRL and no allowed names; the default ciphers and versions. */
+#define TLS_DEFAULT_POLICY                                                                         \
+	.crl_file = "", .allowed_cn = "", .allowed_hostname = "", .cipher_suites = "",                 \
+	.min_version = "", .max_version = ""
+
 /*
  * Derives the certificate and key from the secret in this file.  The other side must show the same
  * certificate, and nothing else is checked.

@@ -346,21 +346,6 @@ typedef struct Part
 	struct Part *last; /* of the first part only */
 } Part;
 
-static uint64_t
-read_varint(const uint8_t **at)
-{
-	uint64_t value = 0;
-
-	for (int shift = 0;; shift += 7)
-	{
-		uint8_t byte = *(*at)++;
-
-		value |= (uint64_t) (byte & 0x7f) << shift;
-		if ((byte & 0x80) == 0)
-			return value;
-	}
-}
-
 /* Of the fields of a oneof, the last one counts. */
 static void
 forget_others(const ProtobufCMessageDescriptor *descriptor, const ProtobufCFieldDescriptor *field,
@@ -430,19 +415,19 @@ join_parts(const ProtobufCMessageDescriptor *descriptor, const Part *part, uint8
 		for (const uint8_t *at = part->at, *next; at != part->end; at = next)
 		{
 			const uint8_t *value = at;
-			uint64_t tag = read_varint(&value);
+			uint64_t tag = varint_take(&value, VARINT_MAX);
 			const ProtobufCFieldDescriptor *field =
 				decode_find_field(descriptor, (uint32_t) (tag >> 3));
 
 			next = value;
 			if ((tag & 7) == WIRE_BYTES)
 			{
-				uint64_t length = read_varint(&next);
+				uint64_t length = varint_take(&next, VARINT_MAX);
 
 				next += length;
 			}
 			else if ((tag & 7) == WIRE_VARINT)
-				(void) read_varint(&next);
+				(void) varint_take(&next, VARINT_MAX);
 			else
 				next += (tag & 7) == WIRE_FIXED64 ? 8 : 4;
 			if (field != NULL && (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
@@ -453,7 +438,7 @@ join_parts(const ProtobufCMessageDescriptor *descriptor, const Part *part, uint8
 				out += next - at;
 				continue;
 			}
-			(void) read_varint(&value);
+			(void) varint_take(&value, VARINT_MAX);
 			if (field->label != PROTOBUF_C_LABEL_REPEATED)
 			{
 				if (!add_part(&found[field - descriptor->fields], value, next, arena))

@@ -21,19 +21,8 @@ wal_segment_name(char name[WAL_NAME_BYTES], uint64_t sequence, uint64_t first_in
 static bool
 parse_hex16(const char *text, uint64_t *value)
 {
-	*value = 0;
-	for (int i = 0; i < 16; i++)
-	{
-		char c = text[i];
-
-		if (c >= '0' && c <= '9')
-			*value = *value << 4 | (uint64_t) (c - '0');
-		else if (c >= 'a' && c <= 'f')
-			*value = *value << 4 | (uint64_t) (c - 'a' + 10);
-		else
-			return false;
-	}
-	return true;
+	*value = strtoull(text, NULL, 16);
+	return strspn(text, "0123456789abcdef") == 16;
 }
 
 bool

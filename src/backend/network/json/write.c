@@ -10,14 +10,10 @@
  */
 #include "rusd.h"
 
+#include "base/format/protobuf.h"
 #include "base/utils/base64.h"
 #include "base/utils/utf8.h"
 #include "network/json/json.h"
-
-#define WIRE_VARINT 0
-#define WIRE_FIXED64 1
-#define WIRE_BYTES 2
-#define WIRE_FIXED32 5
 
 static JsonFrame *
 frame_of(JsonWriter *writer)

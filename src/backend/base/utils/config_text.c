@@ -101,15 +101,15 @@ text_read_lines(const char *path, bool may_block, char error[TEXT_ERROR_SIZE])
 	return text;
 }
 
-static char *
+char *
 trim_in_place(char *text)
 {
 	size_t length = strlen(text);
 
-	while (length > 0 && isblank((unsigned char) text[length - 1]))
+	while (length > 0 && isspace((unsigned char) text[length - 1]))
 		length--;
 	text[length] = '\0';
-	return text + strspn(text, " \t");
+	return text + strspn(text, " \t\n\v\f\r");
 }
 
 static char *

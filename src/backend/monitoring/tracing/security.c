@@ -11,21 +11,10 @@
 #include "base/utils/base64.h"
 #include "base/utils/log.h"
 #include "base/utils/percent.h"
+#include "base/utils/textfile.h"
 #include "monitoring/tracing/tracer.h"
 
 #define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
-
-static char *
-trim_spaces(char *text)
-{
-	size_t length = strlen(text);
-
-	while (length > 0 && isspace((unsigned char) text[length - 1]))
-		text[--length] = '\0';
-	while (isspace((unsigned char) *text))
-		text++;
-	return text;
-}
 
 typedef struct Variable
 {
@@ -49,7 +38,7 @@ otlp_variable(Arena *arena, const char *suffix)
 			value = "";
 		found.value = arena_alloc(arena, strlen(value) + 1);
 		Check(found.value != NULL);
-		found.value = trim_spaces(memcpy(found.value, value, strlen(value) + 1));
+		found.value = trim_in_place(memcpy(found.value, value, strlen(value) + 1));
 	}
 	return found;
 }
@@ -69,7 +58,7 @@ encode_binary(Arena *arena, const char *value, size_t length)
 static bool
 add_header(TracerSecurity *security, char *item)
 {
-	char *name = trim_spaces(strsep(&item, "="));
+	char *name = trim_in_place(strsep(&item, "="));
 	const char *suffix = strrchr(name, '-');
 	size_t length;
 
@@ -78,12 +67,12 @@ add_header(TracerSecurity *security, char *item)
 	if (item == NULL || *name == '\0' || name[strspn(name, TOKEN_CHARACTERS)] != '\0' ||
 		security->header_count == NET_LINK_FIELDS_MAX)
 		return false;
-	item = trim_spaces(item);
+	item = trim_in_place(item);
 	length = percent_decode(item, strlen(item), item);
 	item[length] = '\0';
 	if (suffix != NULL && strcmp(suffix, "-bin") == 0)
 		item = encode_binary(&security->arena, item, length);
-	else if (strlen(item) != length || strpbrk(item = trim_spaces(item), "\r\n") != NULL)
+	else if (strlen(item) != length || strpbrk(item = trim_in_place(item), "\r\n") != NULL)
 		return false;
 	security->headers[security->header_count++] = (NetLinkField){name, item};
 	return true;

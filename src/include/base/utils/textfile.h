@@ -18,6 +18,8 @@ extern char *text_read_lines(const char *path, bool may_block, char error[TEXT_E
  */
 extern char *text_next_line(char **rest);
 
+extern char *trim_in_place(char *text);
+
 /* Splits NAME=VALUE in place and trims both.  Rejects look-alike characters and foreign syntax. */
 must_check extern bool text_split_pair(char *pair, char **name, char **value,
 									   char error[TEXT_ERROR_SIZE]);

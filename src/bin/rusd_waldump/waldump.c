@@ -12,6 +12,7 @@
 #include "base/format/entry.h"
 #include "base/format/follow.h"
 #include "base/format/walformat.h"
+#include "base/utils/array.h"
 #include "bootstrap/datadir/classify.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/wal/scanner.h"
@@ -569,16 +570,8 @@ note_batch(WalScanner *scanner, const WalBatchHeader *batch)
 		if (r->index == 0)
 			continue;
 		/* Records from before an installed snapshot are void.  UINT64_MAX marks them as such. */
-		if (known->count == known->room)
-		{
-			size_t room = known->room * 2 + 1024;
-			uint64_t *larger = realloc(known->of, room * sizeof(*larger));
-
-			if (larger == NULL)
-				return RUSD_NO_MEMORY;
-			known->of = larger;
-			known->room = room;
-		}
+		if (!array_reserve(known->of, known->room, known->count + 1))
+			return RUSD_NO_MEMORY;
 		known->of[known->count++] = batch->position < s->log_begin.position ? UINT64_MAX : r->index;
 		if (s->first_index == 0)
 			s->first_index = r->index;

@@ -15,6 +15,7 @@
 #include "rusd.h"
 
 #include "api/watch/watch.h"
+#include "base/utils/array.h"
 #include "storage/store/changed.h"
 
 /* The plans of a connection list at most this many revisions: 1 MiB. */
@@ -163,15 +164,6 @@ watch_plan_consider(Watch *watch, uint32_t changes)
 	watch_plans_credit(hub, changes - useful);
 }
 
-static int
-compare_planned_revisions(const void *left, const void *right)
-{
-	int64_t a = *(const int64_t *) left;
-	int64_t b = *(const int64_t *) right;
-
-	return (a > b) - (a < b);
-}
-
 Status
 watch_plans_build(WatchHub *hub, Watch **ready)
 {
@@ -200,7 +192,7 @@ watch_plans_build(WatchHub *hub, Watch **ready)
 		if (status != RUSD_OK)
 			continue;
 		if (plan->count > 1)
-			qsort(plan->revisions, plan->count, sizeof(int64_t), compare_planned_revisions);
+			qsort(plan->revisions, plan->count, sizeof(int64_t), compare_uint64);
 		*ready = plan->watch;
 		return RUSD_OK;
 	}

@@ -13,6 +13,7 @@
 #include "base/format/part.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/root.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "storage/wal/recovery.h"
@@ -229,24 +230,6 @@ open_reader(Parts *parts)
 							 : status;
 }
 
-static bool
-reserve_buffer(Parts *parts, size_t length)
-{
-	size_t capacity = Max(parts->capacity, (size_t) 2 * WRITE_BYTES);
-	uint8_t *grown;
-
-	while (capacity < length)
-		capacity *= 2;
-	if (capacity == parts->capacity)
-		return true;
-	grown = realloc(parts->buffer, capacity);
-	if (grown == NULL)
-		return false;
-	parts->buffer = grown;
-	parts->capacity = capacity;
-	return true;
-}
-
 /* Copies a record to the end of the buffer.  add_record() then adds it to the part. */
 static Status
 copy_record(Parts *parts, const WalRecord *record)
@@ -257,7 +240,7 @@ copy_record(Parts *parts, const WalRecord *record)
 	if (!wal_reader_is_intact(parts->reader))
 		return RUSD_AGAIN;
 	size = wal_record_bytes(record->header.length);
-	if (!reserve_buffer(parts, parts->length + size))
+	if (!array_reserve(parts->buffer, parts->capacity, parts->length + size))
 		return RUSD_NO_MEMORY;
 	memset(parts->buffer + parts->length + size - 8, 0, 8);
 	memcpy(parts->buffer + parts->length, &record->header, sizeof(record->header));

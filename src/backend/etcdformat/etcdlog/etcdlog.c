@@ -20,12 +20,12 @@
 #include <unistd.h>
 
 #include "base/port/crc32c.h"
+#include "base/utils/array.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 
 /* etcd relies on atomic sector writes. */
 #define SECTOR_BYTES 512
-#define CAPACITY_MIN 1024
 
 /* The record types of etcd's package walpb. */
 enum
@@ -85,22 +85,6 @@ decode_message(Bytes bytes, Message *message)
 	return status == RUSD_END;
 }
 
-static bool
-reserve_entry(EtcdLog *log)
-{
-	size_t capacity = Max(2 * log->capacity, CAPACITY_MIN);
-	EtcdEntry *entries;
-
-	if (log->count < log->capacity)
-		return true;
-	entries = realloc(log->entries, capacity * sizeof(*entries));
-	if (entries == NULL)
-		return false;
-	log->entries = entries;
-	log->capacity = capacity;
-	return true;
-}
-
 /* The message is a raftpb.Entry: type, term, index, data. */
 static Status
 add_entry(EtcdLog *log, const Message *message)
@@ -131,7 +115,7 @@ add_entry(EtcdLog *log, const Message *message)
 		log->count = (size_t) (entry.index - log->entries[0].index);
 	else
 		log->count = 0;
-	if (!reserve_entry(log))
+	if (!array_reserve(log->entries, log->capacity, log->count + 1))
 		return etcdlog_fail(log, RUSD_NO_MEMORY, "out of memory for WAL entries");
 	log->entries[log->count++] = entry;
 	return RUSD_OK;

@@ -8,6 +8,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/utils/array.h"
 #include "base/utils/match.h"
 #include "etcdformat/ids/ids.h"
 
@@ -43,15 +44,6 @@ member_id_compute(char *const *urls, uint32_t count, const char *token)
 	return first_eight(context);
 }
 
-static int
-ids_compare_ids(const void *left, const void *right)
-{
-	uint64_t a = *(const uint64_t *) left;
-	uint64_t b = *(const uint64_t *) right;
-
-	return (a > b) - (a < b);
-}
-
 static void
 add_id(EVP_MD_CTX *context, uint64_t id)
 {
@@ -71,7 +63,7 @@ cluster_id_compute(const uint64_t *ids, uint32_t count)
 	Check(sorted != NULL && context != NULL);
 	Check(EVP_DigestInit_ex(context, EVP_sha1(), NULL) == 1);
 	memcpy(sorted, ids, count * sizeof(uint64_t));
-	qsort(sorted, count, sizeof(uint64_t), ids_compare_ids);
+	qsort(sorted, count, sizeof(uint64_t), compare_uint64);
 	for (uint32_t i = 0; i < count; i++)
 		add_id(context, sorted[i]);
 	free(sorted);

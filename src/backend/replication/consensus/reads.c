@@ -8,6 +8,7 @@
 
 #include "base/ipc/latch.h"
 #include "base/port/fault.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
@@ -111,15 +112,7 @@ reads_add(Consensus *c, uint32_t slot, uint32_t generation, uint64_t sequence)
 {
 	Reads *reads = &c->reads;
 
-	if (reads->count == reads->capacity)
-	{
-		uint32_t capacity = Max(2 * reads->capacity, 64);
-		Waiter *grown = realloc(reads->list, capacity * sizeof(*grown));
-
-		Check(grown != NULL);
-		reads->list = grown;
-		reads->capacity = capacity;
-	}
+	Check(array_reserve(reads->list, reads->capacity, reads->count + 1));
 	if (reads->count == 0)
 		reads->told_ns = c->now_ns;
 	reads->list[reads->count++] =

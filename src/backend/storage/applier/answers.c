@@ -18,6 +18,7 @@
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
+#include "base/utils/array.h"
 #include "storage/wal/recovery.h"
 
 bool
@@ -33,15 +34,7 @@ request_is_ours(const Applier *applier, const RequestId *id)
 void
 later_add(Applier *applier, uint32_t slot, const Reply *reply, int64_t compaction)
 {
-	if (applier->later_count == applier->later_capacity)
-	{
-		uint32_t capacity = Max(2 * applier->later_capacity, 64);
-		Later *later = realloc(applier->later, capacity * sizeof(Later));
-
-		Check(later != NULL);
-		applier->later = later;
-		applier->later_capacity = capacity;
-	}
+	Check(array_reserve(applier->later, applier->later_capacity, applier->later_count + 1));
 	applier->later[applier->later_count++] =
 		(Later){.slot = slot, .compaction = compaction, .reply = *reply};
 }

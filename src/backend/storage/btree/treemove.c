@@ -11,6 +11,7 @@
 #include "rusd.h"
 
 #include "base/ipc/root.h"
+#include "base/utils/array.h"
 #include "btree_int.h"
 
 struct TreeResume
@@ -49,15 +50,8 @@ tree_move_remember(TreeWriter *writer, TreeResume *resume, const TreePage *leaf)
 	CellKey key;
 
 	leaf_key(page_span(leaf, leaf->header.used - 1u), &key);
-	if (key.length > resume->capacity)
-	{
-		uint8_t *bytes = realloc(resume->bytes, key.length);
-
-		if (bytes == NULL)
-			return RUSD_NO_MEMORY;
-		resume->bytes = bytes;
-		resume->capacity = key.length;
-	}
+	if (!array_reserve(resume->bytes, resume->capacity, key.length))
+		return RUSD_NO_MEMORY;
 	if (key.inline_length > 0)
 		memcpy(resume->bytes, key.bytes, key.inline_length);
 	resume->key = (TreeKey){.bytes = {resume->bytes, key.length}, .hi = key.hi, .lo = key.lo};

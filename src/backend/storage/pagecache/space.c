@@ -18,6 +18,7 @@
 
 #include "base/ipc/positions.h"
 #include "base/ipc/shmem.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "pagecache_int.h"
 #include "storage/pagecache/checkpoint.h"
@@ -81,29 +82,15 @@ struct DeadBucket
 static void
 list_push(DeadList *list, DeadPage page)
 {
-	if (list->count == list->capacity)
+	if (list->count == list->capacity && list->first > list->capacity / 2)
 	{
-		if (list->first > list->capacity / 2)
-		{
-			memmove(list->pages, list->pages + list->first,
-					(list->count - list->first) * sizeof(DeadPage));
-			list->count -= list->first;
-			list->first = 0;
-		}
-		else
-		{
-			uint64_t capacity = Max(list->capacity * 2, 64);
-			DeadPage *pages = realloc(list->pages, capacity * sizeof(DeadPage));
-
-			/*
-			 * If there is no memory for the list, the page cannot be noted, and would never become
-			 * free.  So the process ends, and the recovery frees the page.
-			 */
-			Check(pages != NULL);
-			list->pages = pages;
-			list->capacity = capacity;
-		}
+		memmove(list->pages, list->pages + list->first,
+				(list->count - list->first) * sizeof(DeadPage));
+		list->count -= list->first;
+		list->first = 0;
 	}
+	/* A page that is not listed would never become free, but the recovery frees it. */
+	Check(array_reserve(list->pages, list->capacity, list->count + 1));
 	list->pages[list->count++] = page;
 }
 
@@ -134,15 +121,7 @@ bucket_of(DeadPages *dead, uint64_t root)
 		place--;
 	if (place > 0 && dead->buckets[place - 1].root == root)
 		return &dead->buckets[place - 1];
-	if (dead->bucket_count == dead->bucket_capacity)
-	{
-		uint32_t capacity = Max(dead->bucket_capacity * 2, 16);
-		DeadBucket *buckets = realloc(dead->buckets, capacity * sizeof(DeadBucket));
-
-		Check(buckets != NULL);
-		dead->buckets = buckets;
-		dead->bucket_capacity = capacity;
-	}
+	Check(array_reserve(dead->buckets, dead->bucket_capacity, dead->bucket_count + 1));
 	memmove(&dead->buckets[place + 1], &dead->buckets[place],
 			(dead->bucket_count - place) * sizeof(DeadBucket));
 	dead->bucket_count++;

@@ -25,6 +25,7 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "wal_int.h"
 
@@ -102,16 +103,8 @@ static bool
 add_segment(WalSupply *supply, KnownSegment segment)
 {
 	Check(supply->count == 0 || supply->segments[supply->count - 1].sequence < segment.sequence);
-	if (supply->count == supply->capacity)
-	{
-		size_t capacity = supply->capacity == 0 ? 64 : 2 * supply->capacity;
-		KnownSegment *grown = realloc(supply->segments, capacity * sizeof(KnownSegment));
-
-		if (grown == NULL)
-			return false;
-		supply->segments = grown;
-		supply->capacity = capacity;
-	}
+	if (!array_reserve(supply->segments, supply->capacity, supply->count + 1))
+		return false;
 	supply->segments[supply->count++] = segment;
 	return true;
 }

@@ -18,6 +18,7 @@
 #include "base/format/entry.h"
 #include "base/ipc/positions.h"
 #include "base/port/fault.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "wal_int.h"
 
@@ -416,16 +417,9 @@ add_regression(WalReader *reader, Regression regression)
 	while (reader->regression_count > 0 &&
 		   reader->regressions[reader->regression_count - 1].index >= regression.index)
 		reader->regression_count--;
-	if (reader->regression_count == reader->regression_capacity)
-	{
-		size_t capacity = reader->regression_capacity == 0 ? 16 : 2 * reader->regression_capacity;
-		Regression *grown = realloc(reader->regressions, capacity * sizeof(Regression));
-
-		if (grown == NULL)
-			return RUSD_NO_MEMORY;
-		reader->regressions = grown;
-		reader->regression_capacity = capacity;
-	}
+	if (!array_reserve(reader->regressions, reader->regression_capacity,
+					   reader->regression_count + 1))
+		return RUSD_NO_MEMORY;
 	reader->regressions[reader->regression_count++] = regression;
 	return RUSD_OK;
 }

@@ -13,6 +13,7 @@
 #include "base/format/membership.h"
 #include "base/port/fault.h"
 #include "base/utils/advice.h"
+#include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "storage/wal/repair.h"
 #include "wal_int.h"
@@ -167,16 +168,8 @@ add_end(Recovery *recovery, uint64_t position)
 				recovery->end_count * sizeof(BatchEnd));
 		recovery->end_first = 0;
 	}
-	if (recovery->end_count == recovery->end_capacity)
-	{
-		size_t capacity = recovery->end_capacity == 0 ? 1024 : 2 * recovery->end_capacity;
-		BatchEnd *grown = realloc(recovery->ends, capacity * sizeof(BatchEnd));
-
-		if (grown == NULL)
-			return RUSD_NO_MEMORY;
-		recovery->ends = grown;
-		recovery->end_capacity = capacity;
-	}
+	if (!array_reserve(recovery->ends, recovery->end_capacity, recovery->end_count + 1))
+		return RUSD_NO_MEMORY;
 	recovery->ends[recovery->end_first + recovery->end_count++] =
 		(BatchEnd){recovery->scanner.last_index, position};
 	return RUSD_OK;

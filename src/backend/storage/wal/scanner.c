@@ -17,6 +17,7 @@
 #include <stdarg.h>
 
 #include "base/format/entry.h"
+#include "base/utils/array.h"
 #include "storage/wal/scanner.h"
 
 #define PROVES_FLUSH " proves that it had been flushed"
@@ -93,15 +94,8 @@ set_last_entry(WalScanner *s, uint64_t index, uint64_t term)
 		s->run_count--;
 	if (s->run_count > 0 && s->runs[s->run_count - 1].term == term)
 		return RUSD_OK;
-	if (s->run_count == s->run_capacity)
-	{
-		RaftRun *grown = realloc(s->runs, (2 * s->run_capacity + 16) * sizeof(RaftRun));
-
-		if (grown == NULL)
-			return RUSD_NO_MEMORY;
-		s->runs = grown;
-		s->run_capacity = 2 * s->run_capacity + 16;
-	}
+	if (!array_reserve(s->runs, s->run_capacity, s->run_count + 1))
+		return RUSD_NO_MEMORY;
 	s->runs[s->run_count++] = (RaftRun){.first_index = index, .term = term};
 	return RUSD_OK;
 }

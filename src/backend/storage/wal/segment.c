@@ -11,6 +11,7 @@
 
 #include <fcntl.h>
 
+#include "base/utils/array.h"
 #include "storage/wal/segment.h"
 
 #define WINDOW_BYTES (256 * 1024)
@@ -31,20 +32,10 @@ wal_segment_add_name(void *arg, const char *entry)
 
 	if (listing->out_of_memory || !wal_segment_parse(entry, &name.sequence, &name.first_index))
 		return;
-	if (listing->count == listing->capacity)
-	{
-		size_t capacity = listing->capacity == 0 ? 64 : 2 * listing->capacity;
-		WalName *grown = realloc(listing->names, capacity * sizeof(WalName));
-
-		if (grown == NULL)
-		{
-			listing->out_of_memory = true;
-			return;
-		}
-		listing->names = grown;
-		listing->capacity = capacity;
-	}
-	listing->names[listing->count++] = name;
+	if (array_reserve(listing->names, listing->capacity, listing->count + 1))
+		listing->names[listing->count++] = name;
+	else
+		listing->out_of_memory = true;
 }
 
 static int

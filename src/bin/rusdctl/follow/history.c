@@ -17,6 +17,7 @@
 
 #include "auth.pb-c.h"
 #include "backup/restore/role.h"
+#include "base/utils/array.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "follow.h"
@@ -76,13 +77,8 @@ fnv_add_bytes(uint64_t digest, Bytes bytes)
 static void
 add_fingerprint(Fingerprints *list, Fingerprint fingerprint)
 {
-	if (list->count == list->capacity)
-	{
-		list->capacity = Max(2 * list->capacity, 1024);
-		list->items = realloc(list->items, list->capacity * sizeof(Fingerprint));
-		if (list->items == NULL)
-			ctl_fail(EXIT_ERROR, "out of memory");
-	}
+	if (!array_reserve(list->items, list->capacity, list->count + 1))
+		ctl_fail(EXIT_ERROR, "out of memory");
 	list->items[list->count++] = fingerprint;
 }
 

@@ -9,6 +9,7 @@
 #include "rusd_fe.h"
 
 #include "../ctl.h"
+#include "base/utils/array.h"
 #include "bursts.h"
 
 /* So many times the median stands out. */
@@ -40,18 +41,10 @@ burst_pause_ms(const Burst *earlier, int64_t revision, uint64_t wall_ms)
 	return wall_ms - Min(wall_ms, earlier->last_ms);
 }
 
-static int
-compare_counts(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *) a, y = *(const uint64_t *) b;
-
-	return (x > y) - (x < y);
-}
-
 static uint64_t
 median(uint64_t *counts, size_t count)
 {
-	qsort(counts, count, sizeof(*counts), compare_counts);
+	qsort(counts, count, sizeof(*counts), compare_uint64);
 	return count > 0 ? counts[(count - 1) / 2] : 0;
 }
 

@@ -26,17 +26,6 @@ error_text(const char *format, ...)
 	return out;
 }
 
-bool
-connection_fail(Connection *c, const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	(void) vsnprintf(c->error, sizeof(c->error), format, args);
-	va_end(args);
-	return false;
-}
-
 /* ---- endpoints ---- */
 
 /* Sets *path if the endpoint is a Unix socket. */

@@ -12,6 +12,7 @@
 #ifndef RUSDCTL_CONNECT_H
 #define RUSDCTL_CONNECT_H
 
+#include "base/utils/reason.h"
 #include "proxy.h"
 
 /* Options of all connections to one cluster. */
@@ -66,7 +67,7 @@ extern bool connection_resolve(Connection *c, const char *endpoint, bool tls_by_
 extern bool connection_open(Connection *c, const struct addrinfo *address, ConnectOptions *options,
 							const char *protocol, int64_t deadline);
 /* Sets c->error and returns false. */
-printf_like(2, 3) extern bool connection_fail(Connection *c, const char *format, ...);
+#define connection_fail(c, ...) false_because((c)->error, sizeof((c)->error), __VA_ARGS__)
 extern void connection_free(Connection *c);
 
 /* Returns the time of the monotonic clock in nanoseconds. */

@@ -13,7 +13,6 @@
 #include <openssl/evp.h>
 #include <openssl/rsa.h>
 #include <openssl/sha.h>
-#include <stdarg.h>
 #include <sys/random.h>
 
 #include "api/auth/token.h"
@@ -21,6 +20,7 @@
 #include "base/utils/base64.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/reason.h"
 #include "base/utils/units.h"
 #include "network/tls/contexts.h"
 
@@ -332,15 +332,7 @@ tokens_kind(void)
 	return strncmp(config.auth_token, "jwt", 3) == 0 ? TOKENS_JWT : TOKENS_SIMPLE;
 }
 
-printf_like(2, 3) static bool refuse(char message[MESSAGE_SIZE], const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	(void) vsnprintf(message, MESSAGE_SIZE, format, args);
-	va_end(args);
-	return false;
-}
+#define refuse(message, ...) false_because(message, MESSAGE_SIZE, __VA_ARGS__)
 
 static const char **
 configure_place_of(Options *options, const char *name)

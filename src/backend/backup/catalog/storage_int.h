@@ -8,6 +8,7 @@
 #define STORAGE_INT_H
 
 #include "backup/catalog/storage.h"
+#include "base/utils/reason.h"
 
 #define NAME_BYTES (NAME_MAX + 1)
 
@@ -26,7 +27,8 @@ typedef struct StorageOps
 } StorageOps;
 
 /* Sets the message, and returns false. */
-extern bool storage_fail(Storage *storage, const char *format, ...) printf_like(2, 3);
+#define storage_fail(storage, ...)                                                                 \
+	false_because((storage)->message, sizeof((storage)->message), __VA_ARGS__)
 /* Takes the next line of *names. */
 extern bool storage_next_name(const char **names, char name[NAME_BYTES]);
 /* A StorageSource whose argument points to a file descriptor. */

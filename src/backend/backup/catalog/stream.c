@@ -6,21 +6,9 @@
  */
 #include "rusd.h"
 
-#include <stdarg.h>
 #include <unistd.h>
 
 #include "storage_int.h"
-
-bool
-storage_fail(Storage *storage, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(storage->message, sizeof(storage->message), format, arguments);
-	va_end(arguments);
-	return false;
-}
 
 bool
 storage_next_name(const char **names, char name[NAME_BYTES])

@@ -7,9 +7,8 @@
 #ifndef RESTORE_INT_H
 #define RESTORE_INT_H
 
-#include <stdarg.h>
-
 #include "backup/restore/restore.h"
+#include "base/utils/reason.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 #include "storage/store/store.h"
@@ -39,16 +38,8 @@ struct Restore
 };
 
 /* Writes the reason for a failure into restore->message, and returns `status`. */
-printf_like(3, 4) static inline Status
-	restore_fail(const Restore *restore, Status status, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(restore->message, restore->message_size, format, arguments);
-	va_end(arguments);
-	return status;
-}
+#define restore_fail(restore, status, ...)                                                         \
+	status_because(status, (restore)->message, (restore)->message_size, __VA_ARGS__)
 
 /*
  * Applies an entry with the index restore->index + 1.  *verdict is the result of the entry itself,

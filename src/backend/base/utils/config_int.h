@@ -9,6 +9,7 @@
 
 #include "base/utils/arena.h"
 #include "base/utils/config.h"
+#include "base/utils/reason.h"
 #include "base/utils/textfile.h"
 
 typedef enum ParamType
@@ -262,7 +263,7 @@ extern void gates_warn(const Config *of);
 
 /* ---- config_urls.c: lists, and URLs ---- */
 /* Writes what is wrong with a value, and returns false. */
-printf_like(2, 3) extern bool refuse(char error[CONFIG_ERROR_SIZE], const char *format, ...);
+#define refuse(error, ...) false_because(error, CONFIG_ERROR_SIZE, __VA_ARGS__)
 /* The same for a file: "line 3: ...". */
 printf_like(3, 4) extern bool refuse_line(char error[CONFIG_ERROR_SIZE], size_t line,
 										  const char *format, ...);

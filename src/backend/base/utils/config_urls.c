@@ -10,21 +10,9 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
-#include <stdarg.h>
 
 #include "base/port/resolve.h"
 #include "config_int.h"
-
-bool
-refuse(char error[CONFIG_ERROR_SIZE], const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	(void) vsnprintf(error, CONFIG_ERROR_SIZE, format, args);
-	va_end(args);
-	return false;
-}
 
 const char *
 list_next(const char **rest, size_t *length)

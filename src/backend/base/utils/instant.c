@@ -13,11 +13,11 @@
 #include "rusd.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <strings.h>
 #include <time.h>
 
 #include "base/utils/instant.h"
+#include "base/utils/reason.h"
 #include "base/utils/units.h"
 
 #define YEAR_10000_S INT64_C(253402300800)
@@ -61,15 +61,7 @@ static const struct
 /* Several regions use each of these: PST is also Philippine time, and BST Bangladesh's. */
 static const char *const ambiguous_zones[] = {"AST", "BST", "CDT", "CST", "IST", "PST", "SST"};
 
-printf_like(2, 3) static bool refuse(Fields *f, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(f->reason, INSTANT_TEXT_SIZE, format, arguments);
-	va_end(arguments);
-	return false;
-}
+#define refuse(f, ...) false_because((f)->reason, INSTANT_TEXT_SIZE, __VA_ARGS__)
 
 /* ---- scanning ---- */
 

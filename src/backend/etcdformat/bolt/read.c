@@ -11,11 +11,11 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <stdarg.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/utils/reason.h"
 #include "etcdformat/bolt/read.h"
 
 /* The smallest and the largest page size that is accepted in a file of bbolt. */
@@ -24,18 +24,8 @@
 /* The size of every database is a multiple of this. */
 #define SECTOR 512
 
-static Status bolt_read_damaged(BoltFile *file, const char *format, ...) printf_like(2, 3);
-
-static Status
-bolt_read_damaged(BoltFile *file, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(file->message, sizeof(file->message), format, arguments);
-	va_end(arguments);
-	return RUSD_DAMAGED;
-}
+#define bolt_read_damaged(file, ...)                                                               \
+	status_because(RUSD_DAMAGED, (file)->message, sizeof((file)->message), __VA_ARGS__)
 
 /* ---- the first two pages ---- */
 

@@ -7,11 +7,11 @@
 #include "rusd.h"
 
 #include <fcntl.h>
-#include <stdarg.h>
 
 #include "base/format/entry.h"
 #include "base/port/filelock.h"
 #include "base/port/fs.h"
+#include "base/utils/reason.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcddir/etcddir.h"
@@ -22,18 +22,8 @@
 /* In etcdserverpb.InternalRaftRequest. */
 #define FIELD_ALARM 10
 
-static bool etcddir_fail(EtcdDirectory *directory, const char *format, ...) printf_like(2, 3);
-
-static bool
-etcddir_fail(EtcdDirectory *directory, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(directory->message, sizeof(directory->message), format, arguments);
-	va_end(arguments);
-	return false;
-}
+#define etcddir_fail(directory, ...)                                                               \
+	false_because((directory)->message, sizeof((directory)->message), __VA_ARGS__)
 
 /* ---- locks ---- */
 

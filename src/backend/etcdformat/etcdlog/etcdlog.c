@@ -14,13 +14,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <stdarg.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/port/crc32c.h"
 #include "base/utils/array.h"
+#include "base/utils/reason.h"
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/etcdlog/etcdlog.h"
 
@@ -43,18 +43,8 @@ typedef struct EtcdLogFile
 	Bytes bytes;
 } EtcdLogFile;
 
-static Status etcdlog_fail(EtcdLog *log, Status status, const char *format, ...) printf_like(3, 4);
-
-static Status
-etcdlog_fail(EtcdLog *log, Status status, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(log->message, sizeof(log->message), format, arguments);
-	va_end(arguments);
-	return status;
-}
+#define etcdlog_fail(log, status, ...)                                                             \
+	status_because(status, (log)->message, sizeof((log)->message), __VA_ARGS__)
 
 /* ---- records ---- */
 

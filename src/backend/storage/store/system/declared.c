@@ -9,30 +9,18 @@
  */
 #include "rusd.h"
 
-#include <stdarg.h>
-
 #include "../store_int.h"
 #include "base/port/crc32c.h"
 #include "base/port/fault.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "base/utils/match.h"
+#include "base/utils/reason.h"
 #include "storage/store/declared.h"
 
 /* ---- parsing ---- */
 
-static bool declared_refuse(char *error, const char *format, ...) printf_like(2, 3);
-
-static bool
-declared_refuse(char *error, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	(void) vsnprintf(error, DECLARED_ERROR_BYTES, format, arguments);
-	va_end(arguments);
-	return false;
-}
+#define declared_refuse(error, ...) false_because(error, DECLARED_ERROR_BYTES, __VA_ARGS__)
 
 /* A blank after a comma would otherwise become part of a name that no member has. */
 static bool

@@ -159,6 +159,21 @@ arena_of_nothing_has_distinct_addresses(void **state)
 	arena_destroy(&arena);
 }
 
+/* A watch stream and the name of its user. */
+static void
+arena_does_not_double_a_dedicated_chunk(void **state)
+{
+	Arena arena = {.first = ARENA_LEAST};
+	size_t taken;
+
+	(void) state;
+	assert_non_null(arena_alloc(&arena, 3 * ARENA_LEAST));
+	taken = arena.taken;
+	assert_non_null(arena_alloc(&arena, 4));
+	assert_int_equal(arena.taken - taken, ARENA_LEAST);
+	arena_destroy(&arena);
+}
+
 static void
 arena_keeps_within_its_budget(void **state)
 {
@@ -439,6 +454,7 @@ main(void)
 		cmocka_unit_test(arena_blocks_do_not_overlap),
 		cmocka_unit_test(arena_rewinds_to_a_mark),
 		cmocka_unit_test(arena_of_nothing_has_distinct_addresses),
+		cmocka_unit_test(arena_does_not_double_a_dedicated_chunk),
 		cmocka_unit_test(arena_keeps_within_its_budget),
 		cmocka_unit_test(arena_reset_keeps_a_small_chunk),
 		cmocka_unit_test(arena_survives_failure_at_each_call),

@@ -81,13 +81,9 @@ alloc_in_own_chunk(Arena *arena, size_t size)
 	}
 	else
 	{
-		/*
-		 * This allocation fills the first chunk of the arena.  So the next allocation must begin a
-		 * new chunk.
-		 */
+		/* `end` stays NULL, so the next chunk has the first size, not twice this one. */
 		chunk->next = NULL;
 		arena->chunks = chunk;
-		arena->next = arena->end = (uint8_t *) chunk + chunk->size;
 	}
 	return chunk + 1;
 }
@@ -102,7 +98,7 @@ static void *
 alloc_in_new_chunk(Arena *arena, size_t size)
 {
 	size_t first = first_size(arena);
-	size_t want = arena->chunks == NULL ? first : 2 * arena->chunks->size;
+	size_t want = arena->end == NULL ? first : 2 * arena->chunks->size;
 	ArenaChunk *chunk;
 
 	/* There may be thousands of arenas with a small first chunk, so theirs only double the total. */

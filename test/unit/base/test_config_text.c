@@ -98,6 +98,29 @@ files_of_any_editor_say_the_same(void **state)
 	assert_string_equal(config.name, "b");
 }
 
+/* A header, or another file, was put before a file with a byte order mark. */
+static void
+later_marks_hide_no_key(void **state)
+{
+	static const char *const heads[] = {"# managed\n", "---\n", "max-txn-ops: 200\n",
+										"client-transport-security:\n"};
+	char text[200];
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(heads); i++)
+	{
+		(void) snprintf(text, sizeof(text), "%s\ufeffname: a\ndata-dir: /b\n", heads[i]);
+		write_config(text, strlen(text));
+		accepted(config_argument);
+		assert_string_equal(config.name, "a");
+		assert_string_equal(config.data_dir, "/b");
+	}
+	/* "#", then "y: 1" and "name: c". */
+	write_config("\xff\xfe#\0\n\0\xff\xfey\0:\0 \0001\0\n\0n\0a\0m\0e\0:\0 \0c\0", 32);
+	accepted(config_argument);
+	assert_string_equal(config.name, "c");
+}
+
 static void
 bytes_are_refused(const void *bytes, size_t length, const char *reason)
 {
@@ -144,9 +167,6 @@ syntax_errors_name_only_their_cause(void **state)
 				 "line 2: did not find expected key while parsing a block mapping");
 	bytes_are_refused("\xff\xfe]\0", 4,
 					  "line 1: did not find expected node content while parsing a block node");
-	file_refused("name: a\n\ufeffdata-dir: /a\n",
-				 "line 2: did not find expected key while parsing a block mapping; found an "
-				 "invisible character (U+FEFF) instead of a plain one");
 }
 
 static void
@@ -356,6 +376,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		file_test(files_of_any_editor_say_the_same),
 		file_test(what_editors_put_there_is_named),
+		file_test(later_marks_hide_no_key),
 		file_test(other_encodings_are_refused_with_the_line),
 		file_test(syntax_errors_name_only_their_cause),
 		file_test(quotes_and_blanks_around_variables_are_left_out),

@@ -160,8 +160,6 @@ printf_like(1, 2) extern const char *config_keep_formatted(const char *format, .
 /* Like text_read_lines(), but returns the bytes unchanged, with a NUL after them. */
 extern char *text_read(const char *path, bool may_block, size_t *length,
 					   char error[TEXT_ERROR_SIZE]);
-/* Returns the length of the UTF-8 byte order marks with which the text begins. */
-extern size_t text_marks_length(const char *text);
 /*
  * Describes the first character that only looks like ASCII, such as a curly quote.  Returns NULL if
  * there is none.

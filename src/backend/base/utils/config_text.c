@@ -74,16 +74,6 @@ text_read(const char *path, bool may_block, size_t *length, char error[TEXT_ERRO
 	return NULL;
 }
 
-size_t
-text_marks_length(const char *text)
-{
-	size_t length = 0;
-
-	while (strncmp(text + length, "\ufeff", strlen("\ufeff")) == 0)
-		length += strlen("\ufeff");
-	return length;
-}
-
 /* ---- NAME=VALUE lines ---- */
 
 char *
@@ -131,7 +121,9 @@ text_next_line(char **rest)
 
 	if (line == NULL)
 		return NULL;
-	line += text_marks_length(line); /* on any line, because files may have been concatenated */
+	/* On any line, because files may have been concatenated. */
+	while (strncmp(line, "\ufeff", strlen("\ufeff")) == 0)
+		line += strlen("\ufeff");
 	/* As in YAML, '#' begins a comment only after a space.  But a member may be named "node #1". */
 	for (char *at = line; *at != '\0'; at++)
 	{

@@ -396,21 +396,40 @@ read_document(Reader *reader, bool *ended)
 	return true;
 }
 
+/*
+ * libyaml takes a later byte order mark for indentation, and would then miss keys.  Returns a copy
+ * with none but the one that announces UTF-16, and updates *length.
+ */
+static const char *
+without_marks(Reader *reader, const char *text, size_t *length)
+{
+	bool is_utf16 = *length >= 2 && (uint8_t) text[0] >= 0xfe;
+	const char *mark = is_utf16 ? text : "\ufeff";
+	size_t size = is_utf16 ? 2 : strlen(mark), kept = 0;
+	char *copy = tree_take_memory(reader, *length + 1);
+
+	for (size_t at = 0; at < *length;)
+		if ((!is_utf16 || (at > 0 && at % 2 == 0)) && *length - at >= size &&
+			memcmp(text + at, mark, size) == 0)
+			at += size;
+		else
+			copy[kept++] = text[at++];
+	copy[kept] = '\0';
+	*length = kept;
+	return copy;
+}
+
 /* Only the first document counts.  The others are searched for keys that restrict access. */
 bool
 tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[CONFIG_ERROR_SIZE])
 {
 	char ignored[CONFIG_ERROR_SIZE];
 	Node documents = {.kind = NODE_LIST, .text = ""};
-	size_t marks = text_marks_length(text);
 	Reader reader = {.arena = arena, .error = error, .depth = 1};
 	bool ended = false;
 	bool fine;
 
-	/* libyaml would take a second byte order mark for indentation, also in UTF-16. */
-	if (length >= 4 && (uint8_t) text[0] >= 0xfe && memcmp(text, text + 2, 2) == 0)
-		marks = 2;
-	reader.text = text + marks;
+	reader.text = without_marks(&reader, text, &length);
 	*tree = (Tree){.root = NULL};
 	reader.open[0] = (Open){.node = &documents, .tail = &documents.pairs};
 	if (!yaml_parser_initialize(&reader.parser))
@@ -418,8 +437,7 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 		(void) snprintf(error, CONFIG_ERROR_SIZE, "out of memory");
 		return false;
 	}
-	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) reader.text,
-								 length - marks);
+	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) reader.text, length);
 	fine = read_document(&reader, &ended);
 	if (fine && documents.pairs != NULL)
 	{

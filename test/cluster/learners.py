@@ -155,3 +155,12 @@ def test_commands(program: str, ctl: str) -> None:
         root.close()
         check(error_of(lambda: list(watch.answers))[0] == "UNAVAILABLE", "its watch goes on")
         check(learner.wait() == 0, "the removed learner ends with status %s" % learner.process.returncode)
+
+
+def test_commands_name_the_refusal(server: str, ctl: str) -> None:
+    """With a learner as the only endpoint, a watch does not wait, and a renewal does not report its last timeout."""
+    with Cluster(server, 2, flags=FLAGS) as cluster:
+        learner, = cluster.start_with_learners(1)
+        for words in ["watch", "key"], ["lease", "keep-alive", "--once", "12", "--command-timeout=10s"]:
+            done = subprocess.run([ctl, "--endpoints", learner.endpoint, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE)
+            check(done.returncode != 0 and REFUSED[1] in done.stderr, "%s: %s" % (words, done.stderr))

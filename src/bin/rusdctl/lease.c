@@ -52,6 +52,9 @@ await_answer(Renewals *r, int64_t deadline)
 		r->is_refused = (code == RPC_INVALID_ARGUMENT || code == RPC_PERMISSION_DENIED ||
 						 code == RPC_UNAUTHENTICATED) &&
 						!ctl_is_old_token(r->failover.client, error.status);
+		/* The last attempts get almost no time, and must not hide what the server has said. */
+		if (error.status == RUSD_DEADLINE_EXCEEDED && r->failover.error.status != RUSD_OK)
+			error = r->failover.error;
 		rpc_close(r->stream);
 		r->stream = NULL;
 		failover_drop(&r->failover, &error);
@@ -82,6 +85,7 @@ renew_all(Renewals *r)
 		/* Leave half of the time for other endpoints. */
 		if ((answer = await_answer(r, now + (r->until - now) / 2)) != NULL)
 		{
+			r->failover.error.status = RUSD_OK;
 			r->until = now + ((Etcdserverpb__LeaseKeepAliveResponse *) answer)->ttl * NS_PER_S;
 			return answer;
 		}

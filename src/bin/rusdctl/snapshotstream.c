@@ -240,7 +240,8 @@ peek_read(uint8_t *buffer, size_t size, uint64_t offset)
 	else if (decompress(&job) == RUSD_DAMAGED || *job.message == '\0')
 		length = peek.next - buffer;
 	if (length < 0)
-		ctl_fail(EXIT_IO, "could not read the revision of %s: %s", peek.path, job.message);
+		ctl_fail(EXIT_IO, "could not read the revision of %s: %s; or save under another name",
+				 peek.path, job.message);
 	return (size_t) length;
 }
 

@@ -177,7 +177,9 @@ goes_on_elsewhere(int code, const char *why)
 	const void *mark = ctl_mark();
 	CtlError error = ctl_rpc_error(code, why);
 
-	if (!error.is_transient && !wants_new_token(error.status))
+	/* Like a read, a watch does not wait for the promotion of its only endpoint. */
+	if ((error.status == RUSD_NOT_SUPPORTED_FOR_LEARNER && all.failover.count == 1) ||
+		(!error.is_transient && !wants_new_token(error.status)))
 		return false;
 	watcher_disconnect(&error);
 	ctl_release(mark);

@@ -169,6 +169,29 @@ syntax_errors_name_only_their_cause(void **state)
 					  "line 1: did not find expected node content while parsing a block node");
 }
 
+#define AFTER_THE_END "text after the end of the document (indent all top-level keys equally)"
+
+static void
+keys_after_the_document_are_refused(void **state)
+{
+	(void) state;
+	file_refused(" name: a\ndata-dir: /x\n", "line 2: " AFTER_THE_END);
+	file_refused("---\n  name: a\r\n\r\n # b\r\n data-dir: /x\r\n", "line 5: " AFTER_THE_END);
+	file_refused(" name: a\ndata-dir: /x\n---\nname: b\n", "line 2: " AFTER_THE_END);
+	file_refused("{\"name\": \"a\"}\n{\"data-dir\": \"/x\"}\n", "line 2: " AFTER_THE_END);
+	file_refused("name: a\n...\ndata-dir: /x\n", "line 3: " AFTER_THE_END);
+
+	for (const char *const *text = (const char *const[]){" name: a\n data-dir: /x\n",
+														 "name: a\ndata-dir: /x\n...\n# end\n",
+														 "name: a\ndata-dir: /x\n---\n]\n", NULL};
+		 *text != NULL; text++)
+	{
+		write_config(*text, strlen(*text));
+		accepted(config_argument);
+		assert_string_equal(config.data_dir, "/x");
+	}
+}
+
 static void
 what_editors_put_there_is_named(void **state)
 {
@@ -379,6 +402,7 @@ main(void)
 		file_test(later_marks_hide_no_key),
 		file_test(other_encodings_are_refused_with_the_line),
 		file_test(syntax_errors_name_only_their_cause),
+		file_test(keys_after_the_document_are_refused),
 		file_test(quotes_and_blanks_around_variables_are_left_out),
 		file_test(what_only_looks_like_a_quote_is_refused_around_variables),
 		file_test(flags_are_read_like_variables),

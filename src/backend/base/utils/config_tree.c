@@ -50,7 +50,8 @@ typedef struct Reader
 	int anchor_count;
 	Open open[DEPTH_MAX];
 	int depth;
-	char *error; /* buffer of CONFIG_ERROR_SIZE bytes for an error text */
+	int documents; /* how many have begun */
+	char *error;   /* buffer of CONFIG_ERROR_SIZE bytes for an error text */
 } Reader;
 
 /* ---- errors ---- */
@@ -365,6 +366,7 @@ take_event(Reader *reader, const yaml_event_t *event)
 			return true;
 		case YAML_DOCUMENT_START_EVENT:
 			reader->anchors = NULL;
+			reader->documents++;
 			return true;
 		default:
 			return true;
@@ -419,7 +421,10 @@ without_marks(Reader *reader, const char *text, size_t *length)
 	return copy;
 }
 
-/* Only the first document counts.  The others are searched for keys that restrict access. */
+/*
+ * Only the first document counts.  The others are searched for keys that restrict access.  Without
+ * "---", what follows the first was meant as a part of it, and must not be dropped.
+ */
 bool
 tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[CONFIG_ERROR_SIZE])
 {
@@ -450,7 +455,12 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 		if (ended && tree->others == NULL)
 			tree->others_line = 0;
 		reader.error = error;
-		fine = reader.parser.error != YAML_READER_ERROR || refuse_syntax(&reader);
+		if (reader.parser.error == YAML_READER_ERROR)
+			fine = refuse_syntax(&reader);
+		else if (!ended && reader.documents == 1)
+			fine = refuse_line(error, reader.parser.problem_mark.line + 1,
+							   "text after the end of the document (indent all top-level keys "
+							   "equally)");
 	}
 	yaml_parser_delete(&reader.parser);
 	return fine;

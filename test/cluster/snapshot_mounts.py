@@ -110,6 +110,15 @@ def test_stopped_member(store, ctl, node, bucket, tmp_path, mode):
         wait_until(lambda: content(bucket) == files, "the uploads")
 
 
+@pytest.mark.parametrize("rclone", ["rclone", TOOLS + "rclone"], ids=["system", "recent"])
+def test_salvage_without_a_cache(store, ctl, node, bucket, tmp_path, rclone):
+    node.stop()
+    with mounted_bucket(bucket, tmp_path, rclone=rclone) as place:
+        assert b"only sequential writes" in run([ctl, "salvage", "--data-dir", node.data, place / "db"], status=IO).stderr
+        assert not any(file.stat().st_size for file in place.iterdir())
+    assert not any(content(bucket).values())
+
+
 def test_failed_upload_replaces_nothing(store, tmp_path):
     with tmpfs(2) as small, mounted_bucket(small, tmp_path) as place:
         run(command(store, "snapshot", "save", place / "db"))

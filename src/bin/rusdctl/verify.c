@@ -14,6 +14,7 @@
 #include "../common/jsontext.h"
 #include "backup/salvage/salvage.h"
 #include "backup/verify/verify.h"
+#include "base/port/scratch.h"
 #include "ctl.h"
 #include "remotearchive.h"
 #include "snapshotstream.h"
@@ -303,6 +304,20 @@ begin_output(const char *path)
 	return file;
 }
 
+/* On a mounted bucket without a cache, temporary files would fail, and then be uploaded. */
+static void
+check_random_access(const char *directory)
+{
+	int file = scratch_file(directory);
+
+	if (file >= 0 && pwrite(file, "", 1, 1) < 0 && errno == ESPIPE)
+		ctl_fail(EXIT_IO,
+				 "%s allows only sequential writes: salvage to a local disk, and copy the backup",
+				 directory);
+	if (file >= 0)
+		close(file);
+}
+
 static const Findings *
 salvage_into(const char *path)
 {
@@ -325,6 +340,7 @@ salvage_into(const char *path)
 		if (plan.wal_dirs != NULL)
 			check_outside(plan.scratch, plan.wal_dirs[i]);
 	}
+	check_random_access(plan.scratch);
 	if (remote_archive != NULL || (archive != NULL && *archive != '\0'))
 		plan.archive =
 			archive_prepare(archive, plan.scratch, NULL, (RestoreTarget){0}, PURPOSE_KEYS);

@@ -203,7 +203,8 @@ data_check_stopped(const char *directory)
 	if (data_is_in_use(directory))
 		ctl_fail(EXIT_ERROR,
 				 "%s is in use: stop the member, or use commands that work while it runs: "
-				 "`rusdctl snapshot save NEW_FILE`, `rusdctl defrag` or `rusdctl endpoint hashkv`",
+				 "`rusdctl snapshot save NEW_FILE` with one endpoint, `rusdctl defrag` or "
+				 "`rusdctl endpoint hashkv`",
 				 directory);
 }
 

@@ -104,7 +104,8 @@ def test_each_kind(ctl: str, server: str) -> None:
         try:
             put = client.begin("KV/Put", client.message("PutRequest", key=b"\xfe" * 200, value=b"v"))
             call = find(ctl, own, "Put", "commit")
-            node.check("\\xfe..." in told(ctl, own, "activity"), "the table says that the key is longer")
+            table = told(ctl, own, "activity")
+            node.check("\\xfe..." in table, "the table says that the key of %s is longer:\n%s" % (call, table))
             cancelled(ctl, own, call, put.result)
         finally:
             os.kill(writer, signal.SIGCONT)

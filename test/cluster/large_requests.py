@@ -119,9 +119,10 @@ def page(port: int, path: str) -> tuple[int, str]:
 def test_unfinished_ones_are_bounded(program: str, unfinished: bytes, counter: str) -> None:
     """Clients never finish a request.  They get no more memory than --backend-memory, and monitors and others are still served."""
     port, = free_ports(1)
-    # A build with sanitizers would keep what the backends have freed, and it would count here.
+    # ASan would keep freed blocks and the frames of returned functions, and they would count here.
+    keep_nothing = ":quarantine_size_mb=0:thread_local_quarantine_size_kb=0:detect_stack_use_after_return=0"
     with Node(program, ["--backend-memory=64MiB", "--listen-metrics-urls=http://127.0.0.1:%d" % port],
-              environment={"ASAN_OPTIONS": "%s:quarantine_size_mb=0:thread_local_quarantine_size_kb=0" % os.environ.get("ASAN_OPTIONS", "")}) as node:
+              environment={"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + keep_nothing}) as node:
         sockets = [socket.create_connection(("127.0.0.1", node.client)) for _ in range(CLIENTS)]
         for one in sockets:
             one.sendall(unfinished[:1])

@@ -8,8 +8,9 @@ import subprocess
 
 import pytest
 
+from certs import Authority
 from cluster import Cluster
-from node import PATIENCE, Node, free_ports
+from node import PATIENCE, Node, Tls, free_ports
 
 pytestmark = pytest.mark.slow
 
@@ -61,3 +62,22 @@ def test_silent_members_are_awaited_together(ctl, program, command):
         for listener in listeners:
             listener.settimeout(PATIENCE)
             stack.enter_context(listener.accept()[0])
+
+
+@pytest.mark.parametrize("command", ["endpoint status -w table", "endpoint health"])
+def test_threads_share_the_tls_context(ctl, program, tmp_path, command):
+    """A race leaks the key or frees the context early, which sanitizers report.  A handshake that waits holds up no other."""
+    authority = Authority(str(tmp_path), "authority")
+    cert, key = authority.issue("both", ip="127.0.0.1")
+    with Node(program, ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert], tls=Tls(authority.cert, cert, key)) as node:
+        words = [ctl, "--cacert", authority.cert, "--cert", cert, "--key", key, "--dial-timeout=1h", "--command-timeout=1h", *command.split()]
+        for _ in range(5):
+            subprocess.run([*words, "--endpoints", ",".join(["https://127.0.0.1:%d" % node.client] * 8)], check=True, timeout=PATIENCE)
+    with socket.create_server(("127.0.0.1", 0)) as silent, contextlib.ExitStack() as stack:
+        process = stack.enter_context(subprocess.Popen([*words, "--endpoints", ",".join(["https://127.0.0.1:%d" % silent.getsockname()[1]] * 3)]))
+        stack.callback(process.kill)
+        silent.settimeout(PATIENCE)
+        for _ in range(3):
+            connection = stack.enter_context(silent.accept()[0])
+            connection.settimeout(PATIENCE)
+            assert connection.recv(1) == b"\x16", "a TLS handshake begins"

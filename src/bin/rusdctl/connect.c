@@ -161,19 +161,39 @@ connection_load_files(ConnectOptions *o)
 	return NULL;
 }
 
+/* [ctl-20] A handshake changes its context, so it holds this mutex except while it waits. */
+static pthread_mutex_t context_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static Status
+poll_unlocked(const OutboundWait *, int socket, int waits, int64_t timeout_ns)
+{
+	struct pollfd entry = {.fd = socket, .events = waits == STREAM_WRITABLE ? POLLOUT : POLLIN};
+	int ready;
+
+	pthread_mutex_unlock(&context_mutex);
+	ready =
+		ppoll(&entry, 1, &(struct timespec){timeout_ns / NS_PER_S, timeout_ns % NS_PER_S}, NULL);
+	pthread_mutex_lock(&context_mutex);
+	return ready > 0 ? RUSD_OK : RUSD_AGAIN;
+}
+
 static bool
-start_tls(Connection *c, ConnectOptions *options, const char *protocol, const OutboundWait *wait)
+start_tls(Connection *c, ConnectOptions *options, const char *protocol, int64_t deadline)
 {
 	const char *name = options->server_name != NULL ? options->server_name : c->server.host;
-	static pthread_mutex_t loading = PTHREAD_MUTEX_INITIALIZER;
+	const OutboundWait wait = {.deadline = deadline, .poll_socket = poll_unlocked};
 	Status status;
 	char *error;
 
-	pthread_mutex_lock(&loading);
+	pthread_mutex_lock(&context_mutex);
 	error = options->context == NULL ? connection_load_files(options) : NULL;
-	pthread_mutex_unlock(&loading);
-	status = error != NULL ? outbound_fail(&c->stream, RUSD_INVALID, error)
-						   : outbound_handshake(&c->stream, options->context, name, protocol, wait);
+	status = error != NULL
+				 ? outbound_fail(&c->stream, RUSD_INVALID, error)
+				 : outbound_handshake(&c->stream, options->context, name, protocol, &wait);
+	/* After a failure, the stream still refers to the context. */
+	if (status != RUSD_OK)
+		stream_close(&c->stream);
+	pthread_mutex_unlock(&context_mutex);
 	free(error);
 	c->is_transient = status == RUSD_TIMEOUT;
 	return status == RUSD_OK ||
@@ -214,7 +234,7 @@ connection_open(Connection *c, const struct addrinfo *address, ConnectOptions *o
 	}
 	if (status != RUSD_OK)
 		return connection_fail(c, "could not connect to %s: %s", c->endpoint, c->stream.error);
-	return !c->tls || start_tls(c, options, protocol, &wait);
+	return !c->tls || start_tls(c, options, protocol, deadline);
 }
 
 void

@@ -365,6 +365,8 @@ def test_change_in_a_raft_snapshot(program, directory, seed):
             others[1], late = late, others[1]
         world.give("ann", "ann", PLACES[0])
         world.open(Session(world, "ann", member=late), PLACES[0], [Watches, Observer, RangeStream, LockWait])
+        # Otherwise the cut could hide the outcome of the waiter's own put, which is another error.
+        world.catch_up(late)
         for other in others:
             world.cluster.router.rule(other.name, late.name, cut="reset")
             world.cluster.router.rule(late.name, other.name, cut="reset")

@@ -23,8 +23,8 @@ $(BUILD)/test/bench/bench_net: $(BUILD)/test/bench/bench_net.o $(BUILD)/librusd.
 	$(CC) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)
 
 BENCH ?=
-bench: $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff)
-	@test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
+bench: venv $(BUILD)/rusd $(BUILD)/rusdctl $(addprefix $(BUILD)/test/bench/,load listen crowd flood json handoff)
+	@$(PYTHON) test/bench/bench.py --server $(BUILD)/rusd --load $(BUILD)/test/bench/load $(BENCH)
 
 # The page measures the release's program, whose libraries are newer than the machine's.  SERVER names another one.
 BENCH_RELEASE := build/bench-release
@@ -33,13 +33,13 @@ bench-release:
 	rm -rf $(BENCH_RELEASE) && mkdir -p $(BENCH_RELEASE)
 	tar -xf dist/release/$(TARBALL_NAME).tar.gz -C $(BENCH_RELEASE) --strip-components=1
 
-bench-report: $(if $(SERVER),,bench-release) $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
-	@test/bench/report.py --server $(or $(SERVER),$(BENCH_RELEASE)/bin/rusd) --cflags='$(filter-out -g%,$(CFLAGS))' \
+bench-report: venv $(if $(SERVER),,bench-release) $(addprefix $(BUILD)/test/bench/,load listen crowd flood handoff)
+	@$(PYTHON) test/bench/report.py --server $(or $(SERVER),$(BENCH_RELEASE)/bin/rusd) --cflags='$(filter-out -g%,$(CFLAGS))' \
 		--load $(BUILD)/test/bench/load $(BENCH)
 
 # Unlike the benchmarks, it passes or fails.  "set -f" keeps the shell from expanding patterns of cells.
-check-degraded: $(BUILD)/rusd
-	@set -f; test/bench/degraded.py --server $(BUILD)/rusd $(DEGRADED)
+check-degraded: venv $(BUILD)/rusd
+	@set -f; $(PYTHON) test/bench/degraded.py --server $(BUILD)/rusd $(DEGRADED)
 .PHONY: bench bench-release bench-report check-degraded
 
 # Wakes, rings and the start of a backend, without the rest of the node.

@@ -169,7 +169,9 @@ syntax_errors_name_only_their_cause(void **state)
 					  "line 1: did not find expected node content while parsing a block node");
 }
 
-#define AFTER_THE_END "text after the end of the document (indent all top-level keys equally)"
+#define AFTER_THE_END                                                                              \
+	"text after the end of the document was never in effect: before you indent all keys "          \
+	"equally, check that data-dir and the other keys describe this member"
 
 static void
 keys_after_the_document_are_refused(void **state)

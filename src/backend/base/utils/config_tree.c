@@ -459,8 +459,9 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 			fine = refuse_syntax(&reader);
 		else if (!ended && reader.documents == 1)
 			fine = refuse_line(error, reader.parser.problem_mark.line + 1,
-							   "text after the end of the document (indent all top-level keys "
-							   "equally)");
+							   "text after the end of the document was never in effect: before you "
+							   "indent all keys equally, check that data-dir and the other keys "
+							   "describe this member");
 	}
 	yaml_parser_delete(&reader.parser);
 	return fine;

@@ -165,16 +165,14 @@ connection_load_files(ConnectOptions *o)
 static pthread_mutex_t context_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static Status
-poll_unlocked(const OutboundWait *, int socket, int waits, int64_t timeout_ns)
+poll_unlocked(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns)
 {
-	struct pollfd entry = {.fd = socket, .events = waits == STREAM_WRITABLE ? POLLOUT : POLLIN};
-	int ready;
+	Status status;
 
 	pthread_mutex_unlock(&context_mutex);
-	ready =
-		ppoll(&entry, 1, &(struct timespec){timeout_ns / NS_PER_S, timeout_ns % NS_PER_S}, NULL);
+	status = outbound_poll(wait, socket, waits, timeout_ns);
 	pthread_mutex_lock(&context_mutex);
-	return ready > 0 ? RUSD_OK : RUSD_AGAIN;
+	return status;
 }
 
 static bool

@@ -69,9 +69,8 @@ outbound_fail(Stream *stream, Status status, const char *error)
 
 /* ---- waiting ---- */
 
-/* The default of OutboundWait.poll_socket. */
-static Status
-poll_descriptors(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns)
+Status
+outbound_poll(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns)
 {
 	struct pollfd all[1 + OUTBOUND_OTHERS_MAX] = {
 		{.fd = socket, .events = waits == STREAM_WRITABLE ? POLLOUT : POLLIN}};
@@ -102,7 +101,7 @@ await_socket(Stream *stream, int waits, const OutboundWait *wait)
 		else if (wait->poll_socket != NULL)
 			status = wait->poll_socket(wait, stream->socket, waits, left);
 		else
-			status = poll_descriptors(wait, stream->socket, waits, left);
+			status = outbound_poll(wait, stream->socket, waits, left);
 		if (status == RUSD_AGAIN && left == 0)
 			status = RUSD_TIMEOUT;
 	}

@@ -53,6 +53,8 @@ extern bool host_port_split(const char *text, size_t length, HostPort *result);
 extern int64_t outbound_now(void);
 /* Returns a deadline for `address` that divides the time evenly among it and its successors. */
 extern int64_t outbound_address_deadline(const struct addrinfo *address, int64_t deadline);
+/* The default of OutboundWait.poll_socket. */
+extern Status outbound_poll(const OutboundWait *wait, int socket, int waits, int64_t timeout_ns);
 /* Sets stream->error and returns `status`. */
 extern Status outbound_fail(Stream *stream, Status status, const char *error);
 

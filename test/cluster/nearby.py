@@ -84,6 +84,23 @@ def test_ignored_next_to_a_configuration_file(program, tmp_path, by_variable):
             check(outcome("--check-config").returncode == 0, "a data directory in the file is refused")
 
 
+def test_default_that_a_configuration_file_replaces(program, tmp_path):
+    """The file's data-dir is new, or was hidden by its indentation, so the data is in NAME.etcd."""
+    with Node(program, start=False) as node:
+        node.data = str(tmp_path / "one.etcd")
+        serves(node)
+        file = tmp_path / "rusd.yml"
+
+        def outcome(name, data, *words):
+            file.write_text("name: %s\ndata-dir: %s\nlisten-client-urls: http://%s\nlisten-peer-urls: http://127.0.0.1:%d\n" % (name, data, node.endpoint, node.peer))
+            return subprocess.run([os.path.abspath(program), "--config-file", file, *words], cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE)
+        for words in ["--check-config"], []:
+            ended = outcome("one", "new", *words)
+            check(ended.returncode == 1 and "but one.etcd is a data directory" in ended.stderr, ended.stderr)
+        check(outcome("one", "one.etcd", "--check-config").returncode == 0, "the advice does not work")
+        check(outcome("two", "new", "--check-config").returncode == 0, "the data of another member is a sign")
+
+
 def test_siblings_are_no_sign(program, tmp_path):
     with Node(program, ["--force-new-cluster"], start=False) as node:
         for name in "first", "second", "member":

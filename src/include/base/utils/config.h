@@ -99,7 +99,7 @@ extern const char *config_gate_name(size_t number, const char **stage);
  * in a file.  Returns false if the parameter has its default.
  */
 extern bool config_is_set(const char *flag);
-/* Returns a data directory that was set next to a configuration file which names none, or "". */
+/* What a configuration file overrides: NAME.etcd if it has data-dir, or else --data-dir, or "". */
 extern const char *config_ignored_data_dir(void);
 /* Is the word in the list?  `list` has words that are separated by commas. */
 extern bool config_list_has(const char *list, const char *word, size_t length);

@@ -171,7 +171,8 @@ syntax_errors_name_only_their_cause(void **state)
 
 #define AFTER_THE_END                                                                              \
 	"text after the end of the document was never in effect: before you indent all keys "          \
-	"equally, check that data-dir and the other keys describe this member"
+	"equally, check that they describe this member, whose data may be in NAME.etcd or "            \
+	"default.etcd"
 
 static void
 keys_after_the_document_are_refused(void **state)

@@ -460,8 +460,8 @@ tree_read(const char *text, size_t length, Arena *arena, Tree *tree, char error[
 		else if (!ended && reader.documents == 1)
 			fine = refuse_line(error, reader.parser.problem_mark.line + 1,
 							   "text after the end of the document was never in effect: before you "
-							   "indent all keys equally, check that data-dir and the other keys "
-							   "describe this member");
+							   "indent all keys equally, check that they describe this member, "
+							   "whose data may be in NAME.etcd or default.etcd");
 	}
 	yaml_parser_delete(&reader.parser);
 	return fine;

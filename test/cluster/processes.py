@@ -162,6 +162,22 @@ def test_ends_by_signal(program: str, number: int, wanted: int) -> None:
         client.close()
 
 
+def test_signals_until_the_exit(program: str) -> None:
+    """SIGTERM may reach a process while it exits, and with ASan during its leak check (leak_check.c)."""
+    with Node(program, QUIET, start=False) as server:
+        def has_ended() -> bool:
+            for pid in children_of(server.pid):
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGTERM)
+            return server.process.poll() is not None
+
+        for _ in range(3):
+            server.start()
+            server.send(signal.SIGTERM)
+            wait_until(has_ended, "the node ends", every=0)
+            check(server.wait() == -signal.SIGTERM and all(line.startswith("{") for line in server.log()), "the shutdown is not clean")
+
+
 @pytest.mark.parametrize("number", [signal.SIGUSR1], ids=["USR1"])
 def test_serves_after(program: str, number: int) -> None:
     """Scripts that rotate logs send such a signal to programs of all kinds."""

@@ -150,13 +150,17 @@ def test_witness_and_lagging_archive(options, directory: str) -> None:
             assert keys_of(member) == [b"a", b"b", b"c", b"d", b"e", b"f", b"g"]
             assert member.metrics()['rusd_archive_files_total{result="failed"}'] == 0
         hashes_agree(members)
+        expected = state_of(m0)
+        # A new backup may have archived the last write before its part.  A stop copies that part, and nobody replaces the backups below.
+        for member in members:
+            member.stop()
         stated, true = levels_of_parts(archive.place)
         assert stated == true and set(true.values()) >= {1, LEVEL}
         # Only the old release's backup remains, so the restore replays both raises.
         for name in archive.files(".db")[1:]:
             os.remove(os.path.join(archive.place, name))
         with restored(archive, options.server) as copy:
-            assert state_of(copy) == state_of(m0)
+            assert state_of(copy) == expected
 
 
 def test_alone_among_old_members(program: str, directory: str) -> None:

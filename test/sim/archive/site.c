@@ -281,10 +281,16 @@ static void
 start_job(Member *member, Lane lane)
 {
 	const RootHistory *history = &member->site->cluster.history;
+	const Archiver *archiver = &member->archiver;
 	Task *task = &member->tasks[lane];
 
 	task->member = member;
-	task->job = member->archiver.lanes[lane];
+	task->job = archiver->lanes[lane];
+	/* [archive-11] */
+	if (task->job.kind == SEND_PARTS && archiver->settings.kind->has_histories &&
+		!archiver->view.chain.has_backup && !member->backup_has_failed &&
+		!archiver->fails[SEND_BACKUP])
+		violation("parts wait for the first backup", "%s", task->job.name);
 	task->place = lanes_describe(&member->archiver, lane, &task->view);
 	task->place.was_claimed = member->volume.claimed == history->id;
 	task_start(task, run_job);
@@ -351,6 +357,9 @@ member_step(Member *member)
 	}
 	read_facts(member);
 	collect_jobs(member);
+	/* Backups take no time here, so a needed one stands for one that the stop has interrupted. */
+	if (member->stop_ns != 0 && lanes_need_backup(archiver) && !archiver->facts.queue.has_backup)
+		attempts_note(&archiver->schedule.attempts, RUSD_STOPPED, world.now_ns);
 	if (member->stop_ns != 0 && (world.now_ns >= member->stop_ns || !lanes_can_drain(archiver)))
 	{
 		member_crash(member);
@@ -361,6 +370,7 @@ member_step(Member *member)
 		bool fits = stage(member, file_backup(&member->site->cluster, member->volume.last_index),
 						  schedule_reserve_bytes(archiver));
 
+		member->backup_has_failed = !fits;
 		schedule_end_backup(&archiver->schedule, fits ? RUSD_OK : RUSD_NO_ROOM, world.now_ns);
 		scan_queue(member);
 	}
@@ -401,6 +411,7 @@ member_start(Member *member)
 	world.may_need_choice |= site->cluster.history.id != world.history_count;
 	archiver->settings.read_position = read_position;
 	member->is_up = true;
+	member->backup_has_failed = false;
 	member->started_ns = member->wake_ns = world.now_ns;
 	member->idle_ns = world.histories[site->cluster.history.id].active_ns;
 	member->archived_at_start = archived_writes(site->cluster.history.id, archiver->settings.token);

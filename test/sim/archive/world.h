@@ -147,7 +147,8 @@ struct Member
 	Volume volume;
 	Mistake mistake; /* in its flags */
 	bool is_up;
-	bool is_overdue; /* see parts_coalesce() */
+	bool backup_has_failed; /* the last one did not fit */
+	bool is_overdue;        /* see parts_coalesce() */
 	uint64_t started_ns, stop_ns, wake_ns;
 	uint64_t located_ns; /* since when it may use its directory, or 0 */
 	uint64_t idle_ns;    /* History.active_ns at its start */

@@ -17,6 +17,9 @@
 void
 attempts_note(Attempts *attempts, Status status, uint64_t now_ns)
 {
+	/* [archive-11]  A shutdown is no failure, so parts still wait for a first backup. */
+	if (status == RUSD_STOPPED)
+		return;
 	attempts->status = status;
 	attempts->failures = status == RUSD_OK ? 0 : attempts->failures + 1;
 	/* A Raft snapshot or a burst of writes may interrupt one backup of a healthy member. */

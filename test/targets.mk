@@ -133,7 +133,7 @@ simulators:
 .PHONY: check-asan check-tsan check-large-data-long simulators
 
 # ---- the rotation: what CI adds to check and check-rest, in shards of similar duration ----
-ASAN_SHARDS := 1 2 3 4 5 6 7 8
+ASAN_SHARDS := 1 2 3 4 5 6 7 8 9 10 11 12
 SHARDS := $(ASAN_SHARDS:%=asan-%) asan-units modes clang fuzz compat libraries corruption mutations
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 

@@ -42,6 +42,7 @@ def test_by_unit_test(build, monkeypatch, name, where):
     assert re.search(r"^ok \d+ - %s$" % test, run(command, ONLY_TEST=test).stdout, re.M)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name, where", [row for row in ROWS if row[1].startswith("archive/")])
 def test_by_archive_simulator(build, name, where):
     rule = where.partition("/")[2].replace("-", " ")

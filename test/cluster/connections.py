@@ -151,6 +151,7 @@ def hear(frames: Frames, client: Client, watches: dict[int, int]) -> None:
     check(not set(watches) & set(frames.ends), "a watch has ended")
 
 
+@pytest.mark.busy
 def test_streams(server: str) -> None:
     """One client has a stream for each of its watches, as jetcd does, and all on one connection."""
     with Node(server) as node, contextlib.closing(Client(node.endpoint)) as client, Frames(node.client) as frames:

@@ -122,6 +122,36 @@ def test_never_full(server: str, mode: str) -> None:
         check(not node.logged("of the quota is used"), "the log says that little is left")
 
 
+@pytest.mark.parametrize("emptied", [True, False])
+def test_checkpoint_over_the_quota(server: str, emptied: bool) -> None:
+    """What counts is the size after the replay.  A crash during a replay leaves such a checkpoint even with an unchanged quota."""
+    with Node(server, ["--quota-mode=etcd", "--checkpoint-interval=1h"]) as node:
+        client = Client(node.endpoint)
+        for number in range(40):
+            client.put(b"/much/%03d" % number, os.urandom(500000))
+        client.close()
+        node.stop()
+        node.start()
+        client = Client(node.endpoint)
+        if emptied:
+            revision = client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/much/", range_end=b"/much0")).header.revision
+            client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
+        client.close()
+        node.stop(signal.SIGKILL)
+        node.flags.append(SMALL)
+        node.start()
+        client = Client(node.endpoint)
+        if emptied:
+            client.put(b"/nodes/a", b"0")
+            wait_until(lambda: client.call("Maintenance/Status", client.message("StatusRequest")).dbSize < QUOTA // 4, "dbSize falls")
+            client.put(b"/nodes/a", b"1")
+            check(alarms(client) == [], "there is an alarm")
+        else:
+            wait_until(lambda: error_of(client.put, b"/nodes/a", b"0") == FULL, "a put is refused")
+            wait_until(lambda: alarms(client), "an alarm")
+        client.close()
+
+
 def test_one_small_member(server: str) -> None:
     """The others have room.  All judge alike, also after a crash of the small one."""
     with Cluster(server, 3, flags=FLAGS) as cluster:

@@ -87,8 +87,8 @@ typedef struct ShmPositions
 	 */
 	_Atomic uint64_t buffers_let_go;
 	/*
-	 * The dbSize that clients see, in pages.  It is the size of the largest root since the start or
-	 * the last defragmentation.
+	 * The dbSize that clients see, in pages.  It is the size of the largest root since the replay
+	 * or the last defragmentation.
 	 */
 	_Atomic uint64_t size_pages;
 	_Atomic uint64_t applied_index;

@@ -67,13 +67,20 @@ def check_bounds(program, archive, history):
 
 
 def write(node, directory, count):
-    """Each write gets a part of its own, whose path is returned."""
+    """Each write gets a part of its own, whose path is returned, and a point that has its revision."""
+    def archived(client):
+        index = client.call("Maintenance/Status", client.message("StatusRequest"), SLOW_DISK).raftAppliedIndex
+        return lambda: min((part for part in directory.glob("*.part") if int(part.name[17:33], 16) >= index), default=None)
+
     parts = []
     for _ in range(count):
         put(node, b"key", b"value")
         with contextlib.closing(Client(node.endpoint)) as client:
-            index = client.call("Maintenance/Status", client.message("StatusRequest"), SLOW_DISK).raftAppliedIndex
-        parts.append(wait_until(lambda index=index: [part for part in directory.glob("*.part") if int(part.name[17:33], 16) >= index], "a part", SLOW_DISK)[0])
+            part_of_write = archived(client)
+            # A point that was due while the write was in flight lacks its revision.  A grant adds none, and causes another point.
+            client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", TTL=86400), SLOW_DISK)
+            wait_until(archived(client), "a part", SLOW_DISK)
+        parts.append(part_of_write())
     return parts
 
 
@@ -87,7 +94,7 @@ def test_ranges_and_faults(program, top):  # noqa: F811
         first_backup = wait_until(lambda: next(flat.glob("*.db"), None), "a backup", SLOW_DISK)
         parts = dict(zip(range(2, 7), write(node, flat, 5)))
         assert run(program, "save", top / "saved", "--endpoints", node.endpoint).returncode == 0
-        second_backup = (top / "saved").rename(flat / (parts[6].name[17:33] + ".db"))
+        second_backup = (top / "saved").rename(flat / (max(flat.glob("*.part")).name[17:33] + ".db"))
         parts |= dict(zip(range(7, 9), write(node, flat, 2)))
         node.stop()
 
@@ -118,6 +125,24 @@ def test_ranges_and_faults(program, top):  # noqa: F811
     check([(6, 6, True)], 7, "is missing")
     second_backup.unlink()
     check([])
+
+
+def test_write_after_a_pause(program, top):  # noqa: F811
+    """An overdue part may end before its write is applied.  That write restores too."""
+    flat = top / "flat"
+    archive = "--archive=%s" % flat
+    with Node(program, [*FAST, "--archive-dir=%s" % flat, TIMEOUT, "--backup-interval=6h"]) as node:
+        wait_until(lambda: list(flat.glob("*.db")), "a backup", SLOW_DISK)
+        for revision in 2, 4:
+            write(node, flat, 1)
+            archived = time.time()
+            assert revisions(listing(program, archive)["histories"][0]) == [(1, revision, False)]
+            wait_until(lambda archived=archived: time.time() > archived + 1.1, "the next part is overdue")
+            put(node, b"late", b"value")
+        node.stop()
+    [found] = listing(program, archive)["histories"][0]["ranges"]
+    assert (found["lastRevision"], found["mayReachFurther"]) in [(4, True), (5, False)]
+    assert restored(program, archive, "--to-revision=5") == 5
 
 
 def test_writes_without_times(program, top):  # noqa: F811
@@ -156,9 +181,9 @@ def test_reads_little_of_a_large_archive(program, top):  # noqa: F811
     with Node(program, [*FAST, "--archive-dir=%s" % flat, TIMEOUT]) as node:
         for key in range(12):
             put(node, b"%d" % key, bytes(1 << 20))
-        _, last = write(node, flat, 2)
+        write(node, flat, 2)
         assert run(program, "save", top / "saved", "--endpoints", node.endpoint).returncode == 0
-        backup = (top / "saved").rename(flat / (last.name[17:33] + ".db"))
+        backup = (top / "saved").rename(flat / (max(flat.glob("*.part")).name[17:33] + ".db"))
         parts = write(node, flat, 6)
         node.stop()
     min(flat.glob("*.db")).unlink()

@@ -145,6 +145,22 @@ def test_write_after_a_pause(program, top):  # noqa: F811
     assert restored(program, archive, "--to-revision=5") == 5
 
 
+@pytest.mark.parametrize("kind", ["dir", "remote"])
+def test_intact_archive_needs_no_repair(program, top, kind):  # noqa: F811
+    """A check reads the headers of only the newest eight parts, and must trust the names of the others."""
+    flat = top / "flat"
+    with Node(program, [*FAST, "--archive-%s=%s" % (kind, flat), TIMEOUT]) as node:
+        backup = wait_until(lambda: next(flat.rglob("*.db"), None), "a backup", SLOW_DISK)
+        write(node, backup.parent, 10)
+        # After a start, the metric waits for a check that finds no gap.
+        node.stop()
+        node.start()
+        put(node, b"key", b"value")
+        wait_until(lambda: node.metrics()["rusd_archive_revision"] >= 11, "the member reports the writes as archived", SLOW_DISK, every=0.1)
+        node.stop()
+    assert list(flat.rglob("*.db")) == [backup]
+
+
 def test_writes_without_times(program, top):  # noqa: F811
     flat = top / "flat"
     archiving = [*FAST, "--archive-dir=%s" % flat, TIMEOUT, "--backup-interval=6h"]

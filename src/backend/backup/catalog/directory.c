@@ -56,8 +56,9 @@ dir_list_entry(void *arg, int directory, const char *name)
 		return true;
 	(void) snprintf(shown, sizeof(shown), "%s%s", name, S_ISDIR(st.st_mode) ? "/" : "");
 	entry.bytes = (uint64_t) st.st_size;
-	entry.stored_ns =
-		(uint64_t) Max(st.st_mtim.tv_sec, 1) * 1000000000 + (uint64_t) st.st_mtim.tv_nsec;
+	if (st.st_mode != 0)
+		entry.stored_ns =
+			(uint64_t) Max(st.st_mtim.tv_sec, 1) * 1000000000 + (uint64_t) st.st_mtim.tv_nsec;
 	return listing->visit(listing->arg, &entry);
 }
 

@@ -27,7 +27,7 @@ typedef struct StorageEntry
 {
 	const char *name; /* that of a directory ends with a slash */
 	uint64_t bytes;
-	uint64_t stored_ns; /* by the clock of the storage */
+	uint64_t stored_ns; /* by the clock of the storage; 0 only if the size is unknown too */
 } StorageEntry;
 
 /* Both return false with errno to end the operation, which then fails. */

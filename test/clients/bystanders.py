@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-import postgresql
+import patroni_hosts
 from cluster import Cluster
 from controlplane import ControlPlane, build, is_possible
-from informer import served_all_the_time
+from informers import served_all_the_time
 from node import Client, Node, Tls, missing, wait_until
 from opencalls import message, prefix
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.manual
 # Enough that some share the bystander's bucket of ipc/withdrawals.h, so that its calls are authorized again.
 TENANTS = 300
 
-options = postgresql.options
+options = patroni_hosts.options
 
 
 def auth(client, method, **fields):
@@ -91,7 +91,7 @@ def test_patroni(options, directory, tokens):
         cluster.start()
         members = list(cluster.members.values())
         client = enable(members[0], "patroni", b"/service/")
-        machines = primary, replica = [postgresql.Machine(options, member, cluster, username="patroni", password="secret") for member in members[:2]]
+        machines = primary, replica = [patroni_hosts.Machine(options, member, cluster, username="patroni", password="secret") for member in members[:2]]
         try:
             for machine, role in zip(machines, ("primary", "replica")):
                 machine.start()

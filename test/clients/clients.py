@@ -15,7 +15,7 @@ from collections.abc import Callable
 
 import pytest
 
-import regress
+import transcripts
 from node import DEBIAN_PYTHON, PATIENCE, Failure, Node, check, missing
 
 pytestmark = [pytest.mark.manual, pytest.mark.clients]
@@ -27,7 +27,7 @@ def through_etcdctl(server: str, etcdctl: str) -> str:
     """The script's output; the ids have names, and etcdctl's own log lines, which bear times and addresses of its memory, are left out."""
     with open(os.path.join(HERE, "etcdctl.script")) as f:
         text = f.read()
-    out = regress.run_script(text, argparse.Namespace(server=server, ctl=etcdctl), None)
+    out = transcripts.run_script(text, argparse.Namespace(server=server, ctl=etcdctl), None)
     return re.sub(r'^! \{"level":"warn".*\n', "", out, flags=re.M)
 
 

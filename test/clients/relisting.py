@@ -10,13 +10,13 @@ import signal
 
 import pytest
 
-import postgresql
+import patroni_hosts
 from cluster import Cluster
 from content import told
 from controlplane import CONFIGMAPS, ControlPlane, build, is_possible
-from informer import Informer
+from informers import Informer
 from node import Failure, check, missing, wait_until
-from postgresql import options  # noqa: F401
+from patroni_hosts import options  # noqa: F401
 from skips import last_skip
 
 pytestmark = pytest.mark.manual
@@ -102,7 +102,7 @@ def test_patroni(options):  # noqa: F811
     with Cluster(options.server, 3) as cluster:
         cluster.start()
         survivor, *others = cluster.members.values()
-        machines = primary, replica = [postgresql.Machine(options, member, cluster) for member in others]
+        machines = primary, replica = [patroni_hosts.Machine(options, member, cluster) for member in others]
         try:
             for machine, role in zip(machines, ("primary", "replica")):
                 machine.start()

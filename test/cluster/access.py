@@ -26,7 +26,7 @@ import pytest
 from google.protobuf import json_format, text_format
 
 import vectors
-from data_repair import has_condition, spoil
+from bad_pages import has_condition, spoil
 from node import PATIENCE, TOP, Client, Node, Tls, change_members, error_of, free_ports, is_stale_errno, noise, wait_bootstrapped, wait_until
 from running import Running
 

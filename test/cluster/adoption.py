@@ -13,7 +13,7 @@ import pytest
 import content
 from cluster import ELECTION_MS, Cluster
 from node import Node, change_members, check, wait_until
-from takeover import as_rusd, connect, fails, files, keys, kill, members, programs, put, same_files, stopped_cluster, waits  # noqa: F401
+from takeovers import as_rusd, connect, fails, files, keys, kill, members, mount, programs, put, same_files, stopped_cluster, waits  # noqa: F401
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
@@ -32,11 +32,6 @@ def new_chart(program, volumes, directory):
             if volume:
                 mount(volume, member)
         yield list(cluster.members.values())
-
-
-def mount(volume, member):
-    shutil.rmtree(member.data, ignore_errors=True)
-    content.told("cp", "-a", "--sparse=always", volume.data, member.data)
 
 
 def launch(*nodes):

@@ -4,8 +4,6 @@ test/cluster/archive.py
 """
 from __future__ import annotations
 
-import contextlib
-import glob
 import os
 import random
 import signal
@@ -14,71 +12,11 @@ import threading
 
 import pytest
 
+from archivedirs import QUICK, Archive, kill, restored, state_of
 from cluster import Cluster
 from node import PATIENCE, Client, Node, alive, check, children_of, error_of, wait_until
-from skips import last_skip
 
 pytestmark = pytest.mark.slow
-
-QUICK = ["--archive-timeout=1s", "--bcrypt-cost=4"]
-
-
-class Archive:
-    """A directory of an archive, and what rusdctl makes of it."""
-
-    def __init__(self, ctl: str, place: str) -> None:
-        self.ctl, self.place = os.path.abspath(ctl), place
-        os.makedirs(place, exist_ok=True)
-
-    def run(self, *words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self.ctl, "snapshot", *words, "--archive=" + self.place], capture_output=True, text=True, timeout=PATIENCE, check=False)
-
-    def changes(self, after: int = 0) -> list[list[str]]:
-        """[[revision, PUT or DELETE, key, value]]; empty while there is no backup yet."""
-        done = self.run("changes", "--after-revision=%d" % after)
-        return [line.split("\t") for line in done.stdout.splitlines()] if done.returncode == 0 else []
-
-    def wait_for(self, key: str) -> None:
-        """What was written last has arrived."""
-        wait_until(lambda: any(key == change[2] for change in self.changes()), "%s is in the archive" % key, every=0.3)
-
-    def wait_for_backup(self, node: Node) -> None:
-        """The first one is taken, and may wait for its copy.  What is written from now on is in the log behind it."""
-        wait_until(lambda: any(glob.glob(os.path.join(place, "*.db")) for place in (os.path.join(node.stored, "archive"), self.place)), "a backup", every=0.1)
-
-    def files(self, end: str) -> list[str]:
-        return sorted(name for name in os.listdir(self.place) if name.endswith(end) and not name.startswith("."))
-
-    def restore(self, node: Node, *flags: str) -> subprocess.CompletedProcess:
-        return self.run("restore", "--data-dir=" + node.data, "--initial-cluster=default=http://127.0.0.1:%d" % node.peer,
-                        "--initial-advertise-peer-urls=http://127.0.0.1:%d" % node.peer, "--initial-cluster-token=restored", *flags)
-
-
-def restored(archive: Archive, program: str, *flags: str) -> Node:
-    """A node that was made from the archive."""
-    node = Node(program, ["--bcrypt-cost=4"], start=False)
-    done = archive.restore(node, *flags)
-    if done.returncode != 0:
-        node.remove()
-    check(done.returncode == 0, done.stderr)
-    node.start()
-    node.skip = last_skip(node)
-    return node
-
-
-def state_of(node: Node, revision: int = 0, user: bool = False) -> tuple[int, int, list]:
-    """Hash and revision, and the leases with their keys.  For a restored node, it is the revision from which it has skipped."""
-    client = Client(node.endpoint)
-    if user:
-        client.log_in("root", "secret")
-    answer = client.hash(revision)
-    leases = []
-    for lease in client.call("Lease/LeaseLeases", client.message("LeaseLeasesRequest")).leases:
-        told = client.call("Lease/LeaseTimeToLive", client.message("LeaseTimeToLiveRequest", ID=lease.ID, keys=True))
-        leases.append((lease.ID, told.grantedTTL, sorted(told.keys)))
-    client.close()
-    before, after = getattr(node, "skip", (0, 0))
-    return answer.hash, before if answer.hash_revision == after else answer.hash_revision, sorted(leases)
 
 
 def delete(client: Client, key: bytes, end: bytes = b"") -> int:
@@ -221,13 +159,6 @@ def test_replayed(program: str, ctl: str, seed: int) -> None:
 def times(client: Client) -> list:
     leases = client.call("Lease/LeaseLeases", client.message("LeaseLeasesRequest")).leases
     return [client.call("Lease/LeaseTimeToLive", client.message("LeaseTimeToLiveRequest", ID=x.ID)) for x in leases]
-
-
-def kill(pids: list[int]) -> None:
-    """Some may have ended by themselves meanwhile."""
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
 
 
 def kill_something(node: Node, chance: random.Random) -> None:

@@ -7,37 +7,23 @@ from __future__ import annotations
 import contextlib
 import datetime
 import hashlib
-import json
 import os
 import shutil
-import subprocess
 import tempfile
 import time
 
 import pytest
 
-from archive_reading import FAST, top  # noqa: F401
-from auto import AUTO
+from archivedirs import listing, run
+from autocluster import AUTO
 from node import SLOW_DISK, Client, Node, free_ports, wait_until
 from paste import obey, quoted
-from restoring import number, put, restore
-from upgrade import LAST, released
+from restorers import FAST, number, put, restore, top  # noqa: F401
+from upgrades import LAST, released
 
 pytestmark = pytest.mark.slow
 
 TIMEOUT = "--archive-timeout=1s"
-
-
-def run(program, *arguments):
-    return subprocess.run([program + "ctl", "snapshot", *map(str, arguments)], capture_output=True, text=True, timeout=SLOW_DISK)
-
-
-def listing(program, archive, *options, status=0):
-    done = run(program, "list", archive, "-w", "json", *options)
-    assert done.returncode == status, done
-    result = json.loads(done.stdout)
-    assert bool(result["faults"]) == (status != 0) and all(fault in done.stderr for fault in result["faults"]), done
-    return result
 
 
 def revisions(history):

@@ -13,19 +13,18 @@ import time
 
 import pytest
 
-import recovery
-from archive import QUICK, Archive, restored
-from archiving import keys_of, put, reports
-from auto import waits
-from disk_full import tmpfs
+import buckets
+from archivedirs import QUICK, Archive, keys_of, put, reports, restored
+from autocluster import waits
+from buckets import RESTORE, content, started
 from node import PATIENCE, Client, Node, wait_until
 from paste import obey, quoted
-from recovery import RESTORE, content, started
 from skips import KEEP_REVISION, last_skip
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 
-site, top = recovery.site, recovery.top
+site, top = buckets.site, buckets.top
 
 
 def has(member, condition):

@@ -15,39 +15,19 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 
-from disk_full import loop_mounted, tmpfs
+import restorers
 from group import Group, Grouped
-from identity import history_of
 from node import SLOW_DISK, SLOW_WRITES, Client, Node, children_of, free_ports, missing, noise, wait_until
-from restoring import MIB, archive_up_to_now, ctl, number, put, put_all
+from reconfiguration import history_of
+from restorers import ARCHIVING, FAST, MIB, archive_up_to_now, begin_archiving, compact, ctl, fill, number, put
+from volumes import loop_mounted, tmpfs
 
-ARCHIVING = ["--archive-timeout=1s", "--backup-interval=6h"]
-FAST = [SLOW_WRITES, "--unsafe-no-fsync"]
-
-
-@pytest.fixture
-def top(monkeypatch: pytest.MonkeyPatch) -> pathlib.Path:
-    shutil.which("rclone") or missing("rclone")
-    for name in list(os.environ):
-        if re.match("(?i)AWS_|RCLONE_|.*_proxy$", name):
-            monkeypatch.delenv(name)
-    monkeypatch.setenv("RCLONE_CONFIG", "/dev/null")
-    path = pathlib.Path(tempfile.mkdtemp())
-    (path / "flat").mkdir()
-    return path
-
-
-def begin_archiving(node: Node, flat: pathlib.Path) -> None:
-    node.stop()
-    node.flags += ["--archive-dir=%s" % flat, *ARCHIVING]
-    node.start()
-    wait_until(lambda: list(flat.glob("*.db")), "a backup", SLOW_DISK)
+top = restorers.top
 
 
 @pytest.fixture
@@ -64,10 +44,6 @@ def source(program: str, top: pathlib.Path) -> Iterator[Node]:
 def nested_copy(top: pathlib.Path) -> pathlib.Path:
     shutil.copytree(top / "flat", top / "nested" / ("%08d-%016x-%016x" % (1, 1, 1)), ignore=shutil.ignore_patterns(".*"))
     return top / "nested"
-
-
-def compact(client: Client, revision: int) -> None:
-    client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True), SLOW_DISK)
 
 
 @pytest.mark.slow
@@ -255,19 +231,6 @@ def test_broken_transfers_resume(program: str, top: pathlib.Path) -> None:
         begin_archiving(node, top / "flat")
         put(node, b"part", noise(MIB))
         assert "match the cluster" in ctl(node, "snapshot", "rehearse", "--archive-remote=%s" % (top / "flat"), "--rclone-program=%s" % flaky)
-
-
-def fill(node: Node, mib: int, keys: int, size: int, value: Callable[[int, int], bytes] = noise) -> None:
-    """Writes keys in random order, and compacts after every 16 MiB and at the end."""
-    batch = min(MIB // size, 128)
-    rounds = mib * MIB // size // batch
-    with contextlib.closing(Client(node.endpoint)) as client:
-        for i in range(rounds):
-            data = value(size, i)
-            revision = put_all(client, ((hashlib.sha1(b"%d" % ((i * batch + k) % keys)).digest(), data) for k in range(batch)))
-            if (rounds - 1 - i) % (16 * MIB // size // batch) == 0:
-                compact(client, revision)
-        client.put(b"end", b"", SLOW_DISK)
 
 
 def compressible(size: int, seed: int) -> bytes:

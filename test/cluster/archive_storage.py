@@ -15,10 +15,9 @@ import threading
 
 import pytest
 
-from auto import lose_volume, page, waits
+from autocluster import lose_volume, page, waits
+from buckets import RESTORE, minio, shell, site, started, top  # noqa: F401
 from node import PATIENCE, wait_until
-from recovery import RESTORE, site, started, top  # noqa: F401
-from s3setup import minio, shell  # noqa: F401
 
 pytestmark = pytest.mark.slow
 

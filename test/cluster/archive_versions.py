@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from auto import AUTO, lose_volume
+from autocluster import AUTO, lose_volume
+from buckets import minio, shell  # noqa: F401
+from comparisons import check_restored, expected
 from node import wait_until
-from restores import check_restored, expected
-from s3setup import minio, shell  # noqa: F401
 from stored import HERE, unpack
-from upgrade import LAST, released
+from upgrades import LAST, released
 
 pytestmark = pytest.mark.long
 

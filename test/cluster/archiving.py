@@ -6,59 +6,23 @@ from __future__ import annotations
 
 import glob
 import os
-import re
 import shutil
 import signal
-import subprocess
 import tempfile
 import time
 
 import pytest
 
-from archive import QUICK, Archive, kill, restored
+from archivedirs import QUICK, Archive, keys_of, kill, pasted, put, reports, restored
 from cluster import Cluster
-from disk_full import tmpfs
-from node import PATIENCE, Client, Node, check, children_of, wait_until
+from node import Client, Node, check, children_of, wait_until
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 
 FUTURE = 1 << 33                # seconds
 # No part ends by itself during a test.
 RARELY = ["--archive-timeout=1h", "--bcrypt-cost=4"]
-
-
-def put(node: Node, key: bytes) -> int:
-    """Returns the revision."""
-    client = Client(node.endpoint)
-    try:
-        return client.put(key, b"").header.revision
-    finally:
-        client.close()
-
-
-def keys_of(node: Node) -> list[bytes]:
-    client = Client(node.endpoint)
-    try:
-        return [kv.key for kv in client.range(b"\0", b"\0").kvs]
-    finally:
-        client.close()
-
-
-def pasted(ctl: str, message: str, words: str, **values: str) -> subprocess.CompletedProcess:
-    """Runs the last command with these words that a message prints, which must succeed."""
-    command = re.findall(r'[`"]((?:\w+= )?rusdctl %s[^`"]*)' % words, message)[-1]
-    for placeholder, value in values.items():
-        command = re.sub(r"\b%s\b" % placeholder, value, command)
-    done = subprocess.run(["bash", "-c", command], capture_output=True, text=True, timeout=PATIENCE,
-                          env={**os.environ, "PATH": os.path.dirname(os.path.abspath(ctl)) + ":" + os.environ["PATH"]})
-    check(done.returncode == 0, "%s: %s" % (command, done.stderr))
-    return done
-
-
-def reports(node: Node, *names: str) -> None:
-    def raised() -> set[str]:
-        return {name.split('"')[1] for name, value in node.metrics().items() if name.startswith("rusd_condition{") and value}
-    wait_until(lambda: raised() == set(names), "the conditions are %s" % (names,), every=0.1)
 
 
 @pytest.mark.smoke

@@ -19,9 +19,9 @@ from typing import Any
 
 import pytest
 
-from disk_full import tmpfs
 from node import PATIENCE, Client, Node, alive, check, error_of, wait_until
 from tiers import amounts
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 

@@ -11,16 +11,16 @@ import time
 
 import pytest
 
-import recovery
-from archiving import pasted
-from auto import AUTO, Pods, lose_volume, page, waits
+import buckets
+from archivedirs import pasted
+from autocluster import AUTO, Pods, lose_volume, page, waits
+from buckets import RESTORE, content, started
 from node import PATIENCE, Failure, error_of, wait_until
-from recovery import RESTORE, content, started
 from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
-site, top = recovery.site, recovery.top
+site, top = buckets.site, buckets.top
 
 
 def has(member, condition):

@@ -13,19 +13,16 @@ import ssl
 import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Iterator
 
 import pytest
 
 from certs import Authority
 from frames import Frames
 from group import Group, Grouped
-from node import PATIENCE, SLOW_WRITES, Client, Node, Tls, check, noise, standing_still, wait_until
+from inflight import FLAGS, MIB, TIMEOUT, all_succeed, begin_puts, stays_within
+from node import Client, Node, Tls, check, standing_still, wait_until
 
-MIB = 1 << 20
 POD = 256 * MIB
-TIMEOUT = 5 * PATIENCE
-FLAGS = ["--unsafe-no-fsync", SLOW_WRITES]          # a slow disk must not fail requests
 
 pytestmark = [pytest.mark.slow, pytest.mark.node(flags=FLAGS + ["--backend-memory=32MiB"])]
 
@@ -43,18 +40,6 @@ def group():
         made.limit(POD)
         made.count_sockets()
         yield made
-
-
-def begin_puts(clients: list[Client], each: int, size: int) -> list[Any]:
-    for client in clients:
-        client.connect()
-    request = clients[0].message("PutRequest", key=b"key", value=noise(size))
-    return [client.begin("KV/Put", request, timeout=TIMEOUT) for _ in range(each) for client in clients]
-
-
-def all_succeed(futures: list[Any]) -> None:
-    failed = [future.exception() for future in futures if future.exception() is not None]
-    check(not failed, "%d of %d failed: %s" % (len(failed), len(futures), failed[:1]))
 
 
 def burst(node: Node, connections: int, each: int, size: int) -> None:
@@ -121,27 +106,6 @@ def test_reading_resumes(node: Node) -> None:
     with contextlib.closing(Client(node.endpoint)) as client, standing_still(*node.of_kind("walwriter")):
         check(all(put.exception() for put in begin_puts([client], 100, 50000)), "a put has succeeded")
         client.range(b"absent", serializable=True)
-
-
-@contextlib.contextmanager
-def stays_within(group: Group, limit: int, what: str) -> Iterator[None]:
-    """Samples the unreclaimable memory, including the socket buffers that cgroup v1 does not limit."""
-    samples, done = [(0, 0)], threading.Event()
-
-    def sample() -> None:
-        while not done.wait(0.02):
-            samples.append(group.unreclaimable())
-    thread = threading.Thread(target=sample)
-    thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        thread.join()
-    peak, sockets = max(*samples, group.unreclaimable())
-    print("# %s: peak %d MiB, of which %d MiB in sockets" % (what, peak // MIB, sockets // MIB))
-    check(group.oom_kills() == 0, "a process was killed")
-    check(peak <= limit, "the limit was exceeded")
 
 
 def stalled_reader(node: Node, client: Client, context: ssl.SSLContext | None) -> Frames:

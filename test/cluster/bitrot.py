@@ -8,46 +8,24 @@ test/cluster/bitrot.py
 from __future__ import annotations
 
 import contextlib
-import glob
 import os
-import re
 import struct
 import tempfile
 from collections.abc import Callable, Iterator
 
 import pytest
 
+from bad_pages import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, overwrite, rot_value, value_of
 from cluster import TIMERS_MS, Cluster, Member
 from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
-from node import Client, Node, check, error_of, noise, standing_still, wait_until
-from witness import two, wait_well
+from node import Client, Node, check, error_of, standing_still, wait_until
+from witnesses import two, wait_well
 
 pytestmark = [pytest.mark.slow, pytest.mark.dedicated]
 
-KEYS = 3000
-VICTIM = b"key/1500"
 PAGE_BYTES, PAGE_INNER = 8192, 2
 SETTINGS_INITIAL_WINDOW_SIZE = 4
 Fault = Callable[[Node], None]
-
-
-def connect(node: Node) -> contextlib.closing[Client]:
-    """A new backend has no page copies, so it must read the file."""
-    return contextlib.closing(Client(node.endpoint))
-
-
-def value_of(key: bytes) -> bytes:
-    """It is stored compressed, but zstd leaves its first half as it is, so the faults find the marker."""
-    return b"<%s:good>" % key + noise(400, key) + b"." * 400
-
-
-def fill(node: Node) -> None:
-    values = [(key, value_of(key)) for key in (b"key/%04d" % n for n in range(KEYS))]
-    with connect(node) as client:
-        for first in range(0, KEYS, 100):
-            puts = [{"request_put": {"key": key, "value": value}} for key, value in values[first:first + 100]]
-            client.call("KV/Txn", client.message("TxnRequest", success=puts))
-        client.put(b"large", noise(50000, 1) + value_of(b"large") + noise(50000, 2))
 
 
 def read_all(node: Node) -> None:
@@ -81,22 +59,6 @@ def stored(program: str) -> Iterator[Node]:
 
 # ---- faults ----
 
-def data_file(node: Node) -> str:
-    (path,) = glob.glob(os.path.join(node.stored, "data.*"))
-    return path
-
-
-def overwrite(node: Node, find: Callable[[bytes], list[int]]) -> None:
-    with open(data_file(node), "r+b") as file:
-        offsets = find(file.read())
-        check(offsets, "the data file does not contain the target of the fault")
-        for offset in offsets:
-            os.pwrite(file.fileno(), b"EVIL", offset)
-
-
-def rot_value(node: Node, key_pattern: bytes = VICTIM) -> None:
-    overwrite(node, lambda data: [found.start(1) for found in re.finditer(b"<%s:(good)>" % key_pattern, data)])
-
 
 def rot_inner_pages(node: Node) -> None:
     overwrite(node, lambda data: [at + PAGE_BYTES - 4 for at in range(0, len(data), PAGE_BYTES)
@@ -109,14 +71,6 @@ def truncate(node: Node) -> None:
 
 
 # ---- expectations ----
-
-def expect_data_loss(error: tuple[str, str] | None) -> None:
-    check(error is not None and error[0] == "DATA_LOSS", "expected DATA_LOSS, got %s" % (error,))
-
-
-def expect_failed_get(node: Node) -> None:
-    with connect(node) as client:
-        expect_data_loss(error_of(client.range, VICTIM, serializable=True))
 
 
 def expect_report(node: Node) -> None:

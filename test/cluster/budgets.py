@@ -15,22 +15,13 @@ from typing import Any
 import pytest
 
 from cluster import Cluster
-from membership import join, url
+from commands import run, told
 from node import SLOW_WRITES, Client, Node, check, error_of, wait_until
+from reconfiguration import join, url
 
 pytestmark = [pytest.mark.slow, pytest.mark.pooled]
 
 EXCEEDED = "RESOURCE_EXHAUSTED"
-
-
-def run(ctl: str, node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([ctl, "--endpoints", node.endpoint, *words], capture_output=True, text=True)
-
-
-def told(ctl: str, node: Node, *words: str) -> str:
-    done = run(ctl, node, *words)
-    check(done.returncode == 0, "%s: %s" % (" ".join(words), done.stderr))
-    return done.stdout
 
 
 def listed(ctl: str, node: Node, *words: str) -> list[dict[str, Any]]:

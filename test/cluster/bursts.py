@@ -7,9 +7,9 @@ import struct
 
 import pytest
 
-from backpressure import TIMEOUT, all_succeed
 from cluster import STEADY_MS, Cluster
 from frames import SETTINGS, Frames, frame
+from inflight import TIMEOUT, all_succeed
 from node import Client, noise, standing_still, wait_until
 
 pytestmark = pytest.mark.slow

@@ -14,7 +14,7 @@ import pytest
 
 from cluster import Cluster
 from node import Client, Node, check, wait_until
-from upgrade import LAST, released
+from upgrades import LAST, released
 
 pytestmark = pytest.mark.slow
 

@@ -28,7 +28,7 @@ from node import Client, check
 from order import by_dump, by_range, by_watch, same
 from rusdfaults import INJECTED, PROCESSES
 from wgl import Undecided, Values, linearizable
-from witness import Witness, give_witness, wait_well
+from witnesses import Witness, give_witness, wait_well
 from workload import Group, Workload, common_prefix
 
 pytestmark = pytest.mark.busy

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from certs import Authority
+from commands import check_config
 from node import PATIENCE, Client, Node, free_ports, wait_until
 
 pytestmark = pytest.mark.slow
@@ -59,11 +60,6 @@ CONFIGURATIONS = [
     (1, "out of range", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=1969-02-20T00:00:00Z"),
     (1, "is relative", AUTO + "--restore-from-archive --restore-source={top}/a --restore-to-time=20m"),
 ]
-
-
-def check_config(argv, **variables):
-    return subprocess.run([argv[0], "--check-config", *[word for word in argv[1:] if word != "--check-config=false"]], env={**os.environ, **variables},
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE)
 
 
 def files_in(top):

@@ -13,7 +13,7 @@ import pytest
 
 from cluster import Cluster
 from node import PATIENCE, SLOW_DISK, Client, Node, check, error_of, noise, wait_until
-from salvage import CORRUPT, PAGE, overwrite, reseal
+from page_edits import CORRUPT, PAGE, overwrite, reseal
 
 pytestmark = pytest.mark.smoke
 

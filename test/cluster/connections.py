@@ -10,13 +10,13 @@ import itertools
 import re
 import resource
 import socket
-from collections.abc import Iterable
 
 import pytest
 
 from frames import PREFACE, Frames
 from group import Group, Grouped
 from node import PATIENCE, Client, Node, check, promised_to, wait_until
+from rawclients import watch
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +26,6 @@ LARGE = 1 << 20
 SMALL_MACHINE = 512 << 20
 STREAMS = 12000
 AT_ONCE = 100                   # puts of one transaction
-OUT_OF_MEMORY = b"out of the memory granted to requests"
 
 
 def private(pid: int) -> int:
@@ -129,15 +128,6 @@ def test_near(server: str) -> None:
         wait_until(lambda: not is_served("127.0.0.%d" % next(others)) and len(node.of_kind("backend")) >= 10, "all places are in use")
         check(is_served("127.0.0.1"), "an operator is kept out")
         check([is_served("127.0.0.1") for _ in range(3)] == [True, False, False], "one address takes all places of the machine")
-
-
-def watch(frames: Frames, client: Client, numbers: Iterable[int]) -> dict[int, int]:
-    """Opens a stream for a watch of each key.  {stream: number of its key} of those that were not refused."""
-    opened = {frames.open("Watch/Watch", client.message("WatchRequest", create_request=client.message(
-        "WatchCreateRequest", key=b"k%d" % number))): number for number in numbers}
-    frames.read(lambda: all(stream in frames.messages or stream in frames.ends for stream in opened), "all watches are answered")
-    return {stream: number for stream, number in opened.items()
-            if stream not in frames.ends and not any(OUT_OF_MEMORY in message for message in frames.messages[stream])}
 
 
 def hear(frames: Frames, client: Client, watches: dict[int, int]) -> None:

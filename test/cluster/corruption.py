@@ -30,7 +30,7 @@ import pytest
 from cluster import ELECTION_MS, Cluster, Member
 from node import Client, check, error_of, kill_together, wait_until
 from tiers import TIERS
-from witness import give_witness, wait_well
+from witnesses import give_witness, wait_well
 
 pytestmark = pytest.mark.plain
 

@@ -11,17 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from auto import AUTO, Pods
+from autocluster import AUTO, Pods
+from buckets import Shell
 from certs import Authority
 from cluster import Cluster
-from links import INFO, all_links, incoming, tls_flags, wait_condition
-from membersfile import without
-from node import PATIENCE, Tls, alive, wait_until
+from handshakes import refusal
+from node import PATIENCE, Tls, alive, wait_until, without
 from paste import logged, obey, obey_rusdctl
+from peerlinks import INFO, all_links, incoming, moving, tls_flags, wait_condition
 from procedures import steps
-from revocation import moving
-from s3setup import Shell
-from tls import refusal
 
 pytestmark = pytest.mark.slow
 

@@ -9,10 +9,10 @@ import resource
 import grpc
 import pytest
 
-from backpressure import FLAGS, MIB, TIMEOUT, all_succeed, begin_puts, stays_within
 from cluster import Cluster
 from frames import Frames
 from group import Group, Grouped
+from inflight import FLAGS, MIB, TIMEOUT, all_succeed, begin_puts, stays_within
 from node import Client, noise, standing_still, wait_until
 
 pytestmark = pytest.mark.slow

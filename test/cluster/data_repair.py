@@ -9,12 +9,12 @@ import glob
 import os
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from bitrot import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, rot_value, value_of
+from bad_pages import KEYS, VICTIM, connect, data_file, expect_data_loss, expect_failed_get, fill, has_condition, rot_value, spoil, value_of
 from cluster import STEADY_MS, TIMERS_MS, Cluster, Member
 from node import Node, check, error_of, wait_until
 
@@ -33,12 +33,6 @@ def filled(program: str, count: int = 3, flags: tuple[str, ...] = (), election_m
         fill(cluster.members["m0"])
         cluster.hashes_agree()
         yield cluster
-
-
-def has_condition(node: Node, name: str) -> bool:
-    with contextlib.suppress(OSError):
-        return node.metrics().get('rusd_condition{condition="%s"}' % name) == 1
-    return False
 
 
 def rot_unnoticed(member: Member, key: bytes = VICTIM) -> None:
@@ -68,14 +62,6 @@ def put_until(member: Member, key: bytes) -> None:
         with connect(member) as client:
             return not error_of(client.put, key, b"x")
     wait_until(put, "a write through %s succeeds" % member.name)
-
-
-def spoil(pattern: str) -> Callable[[Member], None]:
-    def fault(member: Member) -> None:
-        for path in glob.glob(os.path.join(member.stored, pattern)):
-            with open(path, "r+b") as file:
-                file.write(b"\xa5" * os.path.getsize(path))
-    return fault
 
 
 def test_third_is_down(program: str) -> None:

@@ -11,7 +11,7 @@ import tty
 
 import pytest
 
-from keyrecovery import Store
+from keytools import Store
 from node import PATIENCE, Node, standing_still, wait_until
 
 pytestmark = pytest.mark.slow

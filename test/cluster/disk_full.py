@@ -11,19 +11,17 @@ import os
 import shutil
 import socket
 import subprocess
-import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
-from typing import BinaryIO
 
 import pytest
 
 from cluster import Cluster
-from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, missing, noise, standing_still, wait_until
+from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise, standing_still, wait_until
+from volumes import SIZE_MIB, disarm, error_of_write, fill, from_inside, loop_mounted, tmpfs
 
 pytestmark = pytest.mark.slow
 
-SIZE_MIB = 64
 # One disk has room for three segments and little more.  The other one is full at another place of a segment.
 INSIDE_MIB = (40, 45)
 CLUSTER_MIB = 100
@@ -31,36 +29,9 @@ BTRFS_MIB = 140
 CLEAR = ("RESOURCE_EXHAUSTED", "UNAVAILABLE", "UNKNOWN")
 
 
-@contextlib.contextmanager
-def mounted(kind: str, options: str, source: str) -> Iterator[str]:
-    """Yields the mount point.  Skips the test without root, or if the kernel lacks the file system."""
-    with tempfile.TemporaryDirectory(prefix="rusd-full.") as place:
-        done = subprocess.run(["mount", "-t", kind, "-o", options, source, place], capture_output=True, text=True)
-        if done.returncode != 0:
-            pytest.skip("no %s can be mounted here: %s" % (kind, done.stderr.strip()))
-        try:
-            yield place
-        finally:
-            subprocess.run(["umount", "-l", place], check=True)
-
-
-def tmpfs(size: int = SIZE_MIB) -> contextlib.AbstractContextManager[str]:
-    return mounted("tmpfs", "size=%dm" % size, "tmpfs")
-
-
 def with_tmpfs(program: str, scene: Callable[[str, str], None], size: int = SIZE_MIB) -> None:
     with tmpfs(size) as place:
         scene(program, place)
-
-
-@contextlib.contextmanager
-def loop_mounted(kind: str, size: int, options: str = "loop") -> Iterator[str]:
-    mkfs = shutil.which("mkfs." + kind) or missing("mkfs." + kind)
-    with tempfile.NamedTemporaryFile(prefix="rusd-image.") as image:
-        image.truncate(size << 20)
-        subprocess.run([mkfs, "-q", image.name], check=True)
-        with mounted(kind, options, image.name) as place:
-            yield place
 
 
 @pytest.fixture
@@ -140,64 +111,6 @@ def test_scattered(program: str, place: str) -> None:
         compact()
         wait_until(lambda: error_of(client.put, b"again", b"y" * 1000, timeout=5) is None, "writes resume", 2 * PATIENCE)
         check(client.range(b"k", b"l", count_only=True).count == (written + 2) // 4, "an answered write is lost")
-        client.close()
-
-
-def disarm(client: Client) -> None:
-    for alarm in client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms:
-        client.call("Maintenance/Alarm", client.message("AlarmRequest", action=2, alarm=alarm.alarm, memberID=alarm.memberID))
-
-
-def fill(client: Client) -> int:
-    """Writes until there is an alarm.  Returns how many puts were not refused.
-
-    A put can be refused without one: the node may find room again before it raises the alarm.
-    """
-    written = 0
-    for _ in range(20000):
-        if client.call("Maintenance/Alarm", client.message("AlarmRequest")).alarms:
-            return written
-        error = error_of(client.put, b"k%05d" % written, os.urandom(100000))
-        if error is None:
-            written += 1
-        else:
-            check(error[0] == "RESOURCE_EXHAUSTED" and "space exceeded" in error[1], "a full disk is told of as %s" % (error,))
-    raise AssertionError("there is never an alarm")
-
-
-def from_inside(program: str, place: str) -> None:
-    """The node gets room again as etcd does: delete, compact, defragment, disarm, write."""
-    with Node(program, ["--log-level=warn", "--quota-mode=etcd", "--wal-segment-size=8388608", "--checkpoint-interval=1s"], directory=place) as server:
-        client = Client(server.endpoint)
-        for turn in range(3):
-            written = fill(client)
-            print("# turn %d: full after %d puts of 100 kB" % (turn, written))
-            check(turn > 0 or written > 20, "an empty disk is full after %d puts" % written)
-            check("ALARM NOSPACE" in server.get("/health")[1], "the health of a node that refuses writes")
-            server.tells("alarm raised", "the log does not tell it")
-            # QUOTA-8: Kubernetes deletes by such transactions.
-            alone = client.message("RequestOp", request_delete_range=client.message("DeleteRangeRequest", key=b"k00000"))
-            done = client.call("KV/Txn", client.message("TxnRequest", success=[alone]))
-            check(done.responses[0].response_delete_range.deleted == 1, "a transaction that only deletes")
-            deleted = client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"k", range_end=b"l"))
-            check(deleted.deleted == written - 1, "%d of %d keys deleted" % (deleted.deleted + 1, written))
-            client.call("KV/Compact", client.message("CompactionRequest", revision=deleted.header.revision, physical=True))
-            client.call("Maintenance/Defragment", client.message("DefragmentRequest"))
-
-            def resumes() -> bool:
-                """All of these puts pass.  The log may take the room for its next segment only after the first ones."""
-                disarm(client)
-                return all(error_of(client.put, b"again", os.urandom(100000), timeout=5) is None for _ in range(20))
-            wait_until(resumes, "writes resume without a restart")
-            check('"true"' in server.get("/health")[1], "the health of a node that takes writes again")
-        written = fill(client)
-        client.close()
-        server.stop()
-        for late in ("did not exit in time", "shutdown checkpoint timed out", "connections that did not finish in time"):
-            check(not server.logged(late), "a stop on a full disk does not come to its end: %s" % late)
-        server.start()
-        client = Client(server.endpoint)
-        check(client.range(b"k", b"l", count_only=True).count == written, "an answered write is lost")
         client.close()
 
 
@@ -287,13 +200,6 @@ def test_hung_downloads(program: str, leader: str) -> None:
             downloads.enter_context(hung_download(small))
         check(small.logged("no disk space to extend the data file"), "the disk was never full")
         wait_until(lambda: not client.status().errors, "the member has disk space again")
-
-
-def error_of_write(file: BinaryIO) -> OSError | None:
-    try:
-        file.write(bytes(65536))
-    except OSError as error:
-        return error
 
 
 def test_btrfs(program: str) -> None:

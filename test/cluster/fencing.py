@@ -20,7 +20,7 @@ import pytest
 from cluster import ELECTION_MS, TIMERS_MS, Cluster, Member
 from node import PATIENCE, Client, Node, check, error_of, send, wait_until
 from paste import logged, paste
-from witness import Witness, ask, errors_of, family_of, remove, wait_well, witness_id
+from witnesses import Witness, ask, errors_of, family_of, remove, wait_well, witness_id
 
 pytestmark = pytest.mark.slow
 

@@ -8,31 +8,14 @@ import glob
 import os
 import signal
 import subprocess
-import sys
 
 import pytest
 
-import filtered
-from node import PATIENCE, Node, check, noise, wait_until
-from restoring import get, put
-from waldir import Mover, files
+from node import Node, check, noise, wait_until
+from restorers import get, put
+from volumes import WithoutLinks, files
 
 pytestmark = pytest.mark.slow
-
-NO_LINKS = [sys.executable, filtered.__file__, "no-links"]
-
-
-class WithoutLinks(Mover):
-    def argv(self):
-        return NO_LINKS + super().argv()
-
-    def tool(self, suffix, *arguments, fails=False):
-        done = subprocess.run([*NO_LINKS, self.program + suffix, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
-        check((done.returncode != 0) == fails, "%s: status %d: %s" % (arguments, done.returncode, done.stdout))
-        return done.stdout
-
-    def restore(self, source, *flags):
-        self.tool("ctl", "snapshot", "restore", source, "--data-dir", self.data, "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % self.peer, *flags)
 
 
 @pytest.mark.alone

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from cluster import Cluster, Member
-from disk_full import error_of_write, tmpfs
 from node import PATIENCE, Client, Node, check, error_of, kill_together, noise, send, wait_until
+from volumes import error_of_write, tmpfs
 
 pytestmark = pytest.mark.slow
 

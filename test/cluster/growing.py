@@ -12,8 +12,8 @@ import signal
 import pytest
 
 from cluster import TIMERS_MS, Cluster
-from membership import QUIET, STEADY, add, join, Joiner, members, url
 from node import PATIENCE, Client, Node, check, error_of, wait_until
+from reconfiguration import QUIET, STEADY, Joiner, add, join, members, url
 from writers import Writers, hashes_agree
 
 pytestmark = [pytest.mark.slow, pytest.mark.busy]

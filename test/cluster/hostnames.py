@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
-import struct
 import subprocess
 import tempfile
 import threading
@@ -20,6 +19,7 @@ import alone
 from certs import Authority
 from cluster import Cluster, Member
 from node import PATIENCE, Client, Tls, change_members, check, free_ports, wait_until
+from peerlinks import NameServer, call_by_name
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 
@@ -28,21 +28,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.alone]
 def resolver(directory):
     if alone.is_inside():
         alone.put("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-
-
-def call_by_name(member: Member, names: dict[str, str], listens: bool = False) -> None:
-    """Lets the member's flags use these names instead of addresses.  listens: for its listening sockets too."""
-    argv = member.argv
-
-    def named() -> list[str]:
-        words = argv()
-        for flag in ["--initial-advertise-peer-urls"] + ["--listen-peer-urls"] * listens:
-            words[words.index(flag) + 1] = words[words.index(flag) + 1].replace("127.0.0.1", names[member.name])
-        at = words.index("--initial-cluster") + 1
-        members = [item.split("=") for item in words[at].split(",")]
-        words[at] = ",".join("%s=%s" % (name, url.replace("127.0.0.1", names[name])) for name, url in members)
-        return words
-    member.argv = named
 
 
 class Other(threading.Thread):
@@ -67,41 +52,6 @@ class Other(threading.Thread):
 
     def __exit__(self, *_: object) -> None:
         self.socket.shutdown(socket.SHUT_RDWR)
-        self.join()
-        self.socket.close()
-
-
-class NameServer(threading.Thread):
-    """Serves the A records in `addresses`.  Other names do not exist, and those that end in `silent` get no response."""
-
-    def __init__(self, addresses: dict[str, str], silent: tuple[str, ...] = ()) -> None:
-        super().__init__(daemon=True)
-        self.addresses, self.silent = addresses, silent
-        self.socket = socket.socket(type=socket.SOCK_DGRAM)
-        self.socket.bind(("127.0.0.1", 53))
-        alone.put("/etc/hosts", "127.0.0.1 localhost\n")
-        self.start()
-
-    def run(self) -> None:
-        while True:
-            query, client = self.socket.recvfrom(512)
-            if not query:
-                return
-            at, labels = 12, []
-            while query[at]:
-                labels.append(query[at + 1:at + 1 + query[at]].decode().lower())
-                at += query[at] + 1
-            name = ".".join(labels)
-            address = self.addresses.get(name)
-            record = b"\xc0\x0c" + struct.pack(">HHIH", 1, 1, 30, 4) + socket.inet_aton(address) if address and query[at + 2] == 1 else b""
-            if not name.endswith(self.silent):
-                self.socket.sendto(query[:2] + struct.pack(">5H", 0x8580 if address else 0x8583, 1, bool(record), 0, 0) + query[12:at + 5] + record, client)
-
-    def __enter__(self) -> "NameServer":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.socket.sendto(b"", ("127.0.0.1", 53))
         self.join()
         self.socket.close()
 

@@ -13,8 +13,8 @@ import subprocess
 
 import pytest
 
-from disk_full import from_inside, loop_mounted
 from node import Client, Node, check, error_of, missing, wait_until
+from volumes import from_inside, loop_mounted
 
 pytestmark = pytest.mark.slow
 

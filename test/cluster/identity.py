@@ -5,10 +5,8 @@ test/cluster/identity.py
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 import random
-import re
 import shutil
 import signal
 import subprocess
@@ -18,13 +16,11 @@ from collections.abc import Iterable
 import pytest
 
 from cluster import Cluster, Member
-from membership import STEADY, join, url
 from node import Client, Node, check, error_of, kill_together, wait_until
-from witness import Witness, two
+from reconfiguration import MISMATCH, STEADY, common_history, join, url
+from witnesses import Witness, two
 
 pytestmark = pytest.mark.slow
-
-MISMATCH = "history mismatch"
 
 
 def tool(program: str, name: str) -> str:
@@ -35,17 +31,6 @@ def ctl(node: Node, *words: str, succeeds: bool = True) -> str:
     done = subprocess.run([tool(node.program, "rusdctl"), "--endpoints", node.endpoint, *words], capture_output=True, text=True, check=False)
     check(done.returncode == 0 or not succeeds, "rusdctl %s: %s" % (" ".join(words), done.stderr))
     return done.stdout + done.stderr
-
-
-def history_of(node: Node) -> str | None:
-    found = re.search(r'^rusd_history_info\{history_id="(\w+)"', node.get("/metrics")[1], re.M)
-    return found.group(1) if found and found.group(1) != "0" else None
-
-
-def common_history(nodes: Iterable[Node]) -> str:
-    ids = {wait_until(functools.partial(history_of, node), "a member has a history id", every=0.05) for node in nodes}
-    check(len(ids) == 1, "the members have different history ids: %s" % ids)
-    return ids.pop()
 
 
 def write(node: Node, prefix: str, count: int = 1) -> set[bytes]:

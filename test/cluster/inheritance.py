@@ -15,8 +15,7 @@ import pytest
 from cluster import Cluster
 from node import PATIENCE, free_ports, title_of, wait_until
 from otlp import Sink, tracing_flags
-from proctypes import ROWS, check_row, kind_of
-from sandbox import SUPPORT
+from proctypes import ROWS, SUPPORT, check_row, kind_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.dedicated, pytest.mark.skipif(not SUPPORT["seccomp"], reason="no seccomp")]
 

@@ -22,12 +22,11 @@ import grpc
 import pytest
 
 import txns
-from archive_reading import FAST, begin_archiving, compact, fill
-from disk_full import tmpfs
-from keyrecovery import Store
+from commands import SEPARATOR, STEP, run_script
+from keytools import Store, add_backup, history, revisions_in
 from node import TOP, Client, Node, free_ports, missing, noise, wait_until
-from restoring import archive_up_to_now, put_all
-from tutorial import SEPARATOR, STEP, run_script
+from restorers import FAST, archive_up_to_now, begin_archiving, compact, fill, put_all
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 
@@ -35,19 +34,11 @@ USAGE, UNSUPPORTED, INTERRUPTED = 128, 4, 5
 Change = collections.namedtuple("Change", "revision operation key value previous")
 
 
-def history(store, *words, **options):
-    return json.loads(store.run("history", "-w", "json", *words, **options).stdout)
-
-
 def changes_in(result):
     def decoded(item, name):
         return base64.b64decode(item[name]) if name in item else None
     return [Change(item["revision"], item["operation"], *(decoded(item, name) for name in ("key", "value", "previous_value")))
             for item in result["changes"]]
-
-
-def revisions_in(result):
-    return [item["revision"] for item in result["changes"]]
 
 
 def seconds(text):
@@ -69,15 +60,6 @@ def archived(ctl, program, tmp_path):
     with Node(program, FAST) as node:
         begin_archiving(node, tmp_path)
         yield Store(ctl, node)
-
-
-def add_backup(store, archive):
-    """Returns the new backup, which has the same name as a scheduled one."""
-    def save():
-        index = store.client.call("Maintenance/Status", store.client.message("StatusRequest")).raftAppliedIndex
-        store.run("snapshot", "save", store.node.directory + "/backup")
-        return index == store.client.call("Maintenance/Status", store.client.message("StatusRequest")).raftAppliedIndex and index
-    return Path(shutil.move(store.node.directory + "/backup", archive / ("%016x.db" % wait_until(save, "a backup between two points"))))
 
 
 def remote_without(store, archive, parts):

@@ -17,7 +17,7 @@ import subprocess
 
 import pytest
 
-from keyrecovery import Store
+from keytools import Store, command, on_terminal
 from node import PATIENCE, Node, missing
 
 pytestmark = pytest.mark.slow
@@ -41,10 +41,6 @@ def put_keys(store, keys):
     for start in range(0, len(keys), 128):
         puts = [{"request_put": {"key": key, "value": b"v"}} for key in keys[start:start + 128]]
         store.client.call("KV/Txn", store.client.message("TxnRequest", success=puts))
-
-
-def command(store, *words):
-    return [store.ctl, "--endpoints", store.node.endpoint, *words]
 
 
 def listed(store, *words):
@@ -106,18 +102,6 @@ def test_requests_follow_the_lines(any_store):
     assert lines > 15000 and requests < 50
     keys = [kv.key for kv in store.client.range(b"\0", b"\0").kvs if kv.key.endswith(b"7")]
     assert listed(store, "--recursive", "--match=*7") == model(keys, b"", b"/", 99)
-
-
-def on_terminal(argv):
-    master, slave = pty.openpty()
-    with open(master, "rb", 0) as screen, open(slave, "wb") as terminal:
-        done = subprocess.run(argv, stdout=terminal, stderr=subprocess.PIPE, text=True, timeout=PATIENCE)
-        terminal.write(b"<end>")
-        terminal.flush()
-        shown = b""
-        while not shown.endswith(b"<end>"):
-            shown += screen.read(4096)
-    return done, shown.removesuffix(b"<end>")
 
 
 def test_text_and_usage(store):

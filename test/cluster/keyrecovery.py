@@ -4,11 +4,8 @@ test/cluster/keyrecovery.py
 """
 from __future__ import annotations
 
-import base64
-import contextlib
 import datetime
 import hashlib
-import json
 import os
 import re
 import shutil
@@ -21,114 +18,18 @@ import pytest
 
 import txns
 from cluster import Cluster
+from commands import SEPARATOR, STEP, run_script
 from interceptor import Injected, Interceptor, before
-from node import PATIENCE, TOP, Client, Node, error_of, missing, noise, wait_until
+from keytools import IN_THREES, INTERRUPTED, IO, JOBS, USAGE, Store, actions, archiving, counts, failures, flipped
+from node import TOP, Client, Node, error_of, noise, wait_until
 from running import Running
-from tutorial import SEPARATOR, STEP, run_script
 
 pytestmark = pytest.mark.slow
-
-USAGE, INTERRUPTED, IO = 128, 5, 6
-JOBS = {b"jobs/%d" % i: b"secret %d" % i for i in range(9)}
-IN_THREES = ["--apply", "--max-txn-ops=3"]
-
-
-class Store:
-    """A server, as a client and rusdctl see it."""
-
-    def __init__(self, ctl, node):
-        self.ctl, self.node, self.client = ctl, node, Client(node.endpoint, node.tls).connect()
-
-    def revision(self):
-        return self.client.range(b"x").header.revision
-
-    def content(self):
-        return {kv.key: kv.value for kv in self.client.range(b"\0", b"\0").kvs}
-
-    def fill(self, pairs):
-        for key, value in pairs.items():
-            self.client.put(key, value)
-        return "--to-revision=%d" % self.revision()
-
-    def delete(self, key, end=b""):
-        return self.client.call("KV/DeleteRange", self.client.message("DeleteRangeRequest", key=key, range_end=end))
-
-    def put_leased(self, key, value):
-        lease = self.client.call("Lease/LeaseGrant", self.client.message("LeaseGrantRequest", TTL=3600)).ID
-        return self.client.call("KV/Put", self.client.message("PutRequest", key=key, value=value, lease=lease))
-
-    def lose(self, pairs=JOBS):
-        """Writes and deletes keys under jobs/.  Returns the arguments that recover them."""
-        target = self.fill(pairs)
-        self.delete(b"jobs/", b"jobs0")
-        return ["jobs/", "--prefix", target]
-
-    def run(self, *words, status=0, via=None, wrapper=()):
-        done = subprocess.run([*wrapper, self.ctl, "--endpoints", via or self.node.endpoint, *map(str, words)],
-                              capture_output=True, text=True, timeout=2 * PATIENCE)
-        assert status in (None, done.returncode), done.stdout[-2000:] + done.stderr
-        return done
-
-    def recover(self, *words, **options):
-        return json.loads(self.run("recover", "-w", "json", *words, **options).stdout)
-
-    def refuses(self, text, *words, status=1, **options):
-        revision = self.revision()
-        assert text in self.run("recover", "--apply", *words, status=status, **options).stderr
-        assert self.revision() == revision
-
-    def compact(self):
-        """Discards all history.  The put keeps a delete from being the compaction's own revision."""
-        revision = self.client.put(b"compacted", b"").header.revision
-        self.run("compaction", "--physical", revision)
-        return revision
-
-    def selected(self, prefix=b"jobs/"):
-        return {key: value for key, value in self.content().items() if key.startswith(prefix)}
-
-    def changes(self, *words):
-        return [line.split("\t") for line in self.run("snapshot", "changes", *words, status=None).stdout.splitlines()]
-
-    def await_archive(self, source):
-        value = str(self.revision())
-        self.client.put(b"archived", value.encode())
-        wait_until(lambda: any(change[3] == value for change in self.changes(source, "--exact-key=archived")), "the archive catches up", every=0.3)
-
-
-def actions(plan):
-    return {base64.b64decode(item["key"]): item["action"] for item in plan["keys"]}
-
-
-def failures(plan):
-    return {base64.b64decode(item["key"]): item["reason"] for item in plan["result"]["failed"]}
-
-
-def counts(plan):
-    return {name: value for name, value in plan["result"].items() if type(value) is int and value}
-
-
-def saved_sources():
-    return sorted(Path(os.environ["TMPDIR"]).glob("rusd-recover*"))
-
-
-def flipped(data):
-    middle = len(data) // 2
-    return data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1:]
 
 
 @pytest.fixture
 def store(ctl, node):
     return Store(ctl, node)
-
-
-@contextlib.contextmanager
-def archiving(ctl, program, path, is_remote=False):
-    """Yields a store that has made its first backup, and the option that names its archive."""
-    if is_remote and not shutil.which("rclone"):
-        missing("rclone")
-    with Node(program, ["--archive-%s=%s" % ("remote" if is_remote else "dir", path), "--archive-timeout=1s", "--backup-interval=1h"]) as node:
-        wait_until(lambda: list(path.rglob("[!.]*.db")), "the first backup")
-        yield Store(ctl, node), "--archive%s=%s" % ("-remote" * is_remote, path)
 
 
 # ---- plans and sources ----

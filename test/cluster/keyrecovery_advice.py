@@ -16,12 +16,9 @@ import pytest
 
 import txns
 from cluster import Cluster
-from keyhistory import add_backup, history, revisions_in
-from keyrecovery import JOBS, USAGE, Store, archiving, saved_sources
-from keyrecovery_busy import COMMAND, PREFIXES, follow, paste
-from keyrecovery_saved import fail_halfway
+from keytools import COMMAND, JOBS, PREFIXES, USAGE, Store, add_backup, archiving, fail_halfway, follow, history, paste, revisions_in, saved_sources
 from node import Client, Node, Tls, free_ports, noise, wait_until
-from restoring import put_all
+from restorers import put_all
 
 pytestmark = pytest.mark.slow
 

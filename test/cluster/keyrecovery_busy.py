@@ -15,8 +15,6 @@ import os
 import random
 import re
 import shutil
-import subprocess
-import tempfile
 import threading
 import time
 
@@ -25,38 +23,13 @@ import pytest
 
 import txns
 from cluster import Cluster
-from keyrecovery import Store
-from node import PATIENCE, change_members, wait_until
-from restoring import put_all
+from keytools import PREFIXES, Store, follow
+from node import change_members, wait_until
+from restorers import put_all
 
 pytestmark = pytest.mark.slow
 
-COMMAND = re.compile(r"^    ((?:\w+=\S* )*(?:rusdctl|mv) .*)$", re.M)
-PLACEHOLDER = re.compile(r"=(FILE|DIR|ENDPOINTS)\b")
-PREFIXES = [b"jobs/", b"-x/", b"it's $(touch pasted) `a` \"b\" *;/", b"new\nline\xff/"]
 VICTIMS = 120
-
-
-def paste(ctl, command, typed=""):
-    """Runs a command line in a shell, in a directory that must stay empty."""
-    with tempfile.TemporaryDirectory() as directory:
-        done = subprocess.run(["bash", "-c", command], cwd=directory, input=typed, capture_output=True, text=True, timeout=2 * PATIENCE,
-                              env={**os.environ, "PATH": os.path.dirname(ctl) + ":" + os.environ["PATH"]})
-        print("$ %s\n%s%s" % (command, done.stdout[-300:], done.stderr))
-        assert not os.listdir(directory)
-    return done
-
-
-def follow(ctl, done, is_over, typed="", **known):
-    """Pastes the first command of each output whose placeholders are known, or the last one of a preview.  Three must be enough, and none may return."""
-    pasted = []
-    while not is_over():
-        offered = [PLACEHOLDER.sub(lambda found: "=%s" % known.get(found[1], found[1]), command) for command in COMMAND.findall(done.stderr)]
-        usable = [command for command in offered if not PLACEHOLDER.search(command)][-1 if "This is a preview" in done.stdout else 0:]
-        assert usable and usable[0] not in pasted and len(pasted) < 3, (pasted, done.stdout[-2000:] + done.stderr)
-        pasted.append(usable[0])
-        done = paste(ctl, usable[0], typed)
-    return done, pasted
 
 
 class Routine:

@@ -14,7 +14,7 @@ import pytest
 
 import txns
 from interceptor import Interceptor
-from keyrecovery import JOBS, USAGE, Store, actions, archiving, saved_sources
+from keytools import JOBS, USAGE, Store, actions, archiving, saved_sources
 from node import Node, wait_until
 
 pytestmark = pytest.mark.slow

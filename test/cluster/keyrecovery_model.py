@@ -19,7 +19,7 @@ import pytest
 
 import txns
 from interceptor import Injected, Interceptor
-from keyrecovery import Store, actions, failures, saved_sources
+from keytools import Store, actions, failures, saved_sources
 from node import Node, wait_until
 from running import Running
 

@@ -13,8 +13,8 @@ import time
 
 import pytest
 
-from interceptor import Injected, Interceptor, before
-from keyrecovery import IN_THREES, INTERRUPTED, IO, JOBS, USAGE, Store, counts, flipped, saved_sources
+from interceptor import Interceptor, before
+from keytools import IN_THREES, INTERRUPTED, IO, JOBS, USAGE, Store, counts, fail_halfway, flipped, saved_sources
 from node import Node, noise, wait_until
 from running import Running
 
@@ -24,20 +24,6 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def store(ctl, node):
     return Store(ctl, node)
-
-
-def fail_halfway(store, *words):
-    """Runs a recovery whose second transaction is refused.  Returns the file that it leaves."""
-    def refuse(number, forward):
-        if number > 1:
-            raise Injected("PERMISSION_DENIED")
-        return forward()
-    earlier = set(saved_sources())
-    with Interceptor(store.client, forwards_all=True, Txn=refuse) as proxy:
-        done = store.run("recover", *words, *IN_THREES, via=proxy.endpoint, status=1)
-    saved, = set(saved_sources()) - earlier
-    assert str(saved) in done.stdout and done.stderr.endswith("--resume=%s\n" % saved)
-    return saved
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT], ids=["kill", "interrupt"])

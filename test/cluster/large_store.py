@@ -18,12 +18,12 @@ from typing import Any, Iterator
 
 import pytest
 
-from bitrot import data_file, overwrite
+from bad_pages import data_file, overwrite
 from cluster import Cluster
 from content import told
 from group import Group, Grouped
 from node import Client, Node, check, noise, wait_until
-from upgrade import LAST, released
+from upgrades import LAST, released
 
 pytestmark = [pytest.mark.slow, pytest.mark.busy, pytest.mark.plain]
 

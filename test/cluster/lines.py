@@ -7,54 +7,16 @@ from __future__ import annotations
 import base64
 import itertools
 import socket
-import struct
 import subprocess
-from typing import Iterator, Tuple
 
 import pytest
 
 from node import PATIENCE, Client, Node, check, children_of, free_ports, title_of, wait_until
+from rawclients import PIECE, PIECES, call, frame, frames, silence
 
 pytestmark = pytest.mark.slow
 
-PIECE, PIECES = 1 << 20, 20
 TIMEOUT = 1             # seconds, of --grpc-keepalive-timeout
-LAST_DATA_RECEIVED = 52     # where the kernel's struct tcp_info has the milliseconds since data came
-
-
-def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
-    return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
-
-
-def literal(name: bytes, value: bytes) -> bytes:
-    return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
-
-
-def call(path: bytes, message: bytes) -> bytes:
-    """Returns the first bytes of a client: the preface, windows as large as they can be, and one call."""
-    block = b"".join(literal(name, value) for name, value in (
-        (b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b":authority", b"x"), (b"te", b"trailers"), (b"content-type", b"application/grpc")))
-    return (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, struct.pack(">HI", 4, 0x7fffffff)) + frame(8, 0, 0, struct.pack(">I", 0x7fffffff - 65535)) +
-            frame(1, 4, 1, block) + frame(0, 1, 1, struct.pack(">BI", 0, len(message)) + message))
-
-
-def silence(line: socket.socket) -> float:
-    """Returns how many seconds ago data came, as the kernel knows it."""
-    info = line.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 256)
-    return struct.unpack_from("I", info, LAST_DATA_RECEIVED)[0] / 1000
-
-
-def frames(line: socket.socket) -> Iterator[Tuple[int, int, int]]:
-    """Returns type, flags and length of each frame, up to the end of the stream."""
-    pending = b""
-    while True:
-        while len(pending) >= 9 and len(pending) >= 9 + int.from_bytes(pending[:3], "big"):
-            length, kind, flags = int.from_bytes(pending[:3], "big"), pending[3], pending[4]
-            pending = pending[9 + length:]
-            yield kind, flags, length
-        data = line.recv(1 << 16)
-        check(data != b"", "the connection was closed")
-        pending += data
 
 
 def test_slow_reader_is_served(program: str) -> None:

@@ -16,48 +16,19 @@ import time
 import pytest
 
 import alone
-import transfer
+import peerlinks
 from certs import Authority
 from cluster import Cluster
-from hostnames import NameServer, call_by_name
 from node import Client, Node, Tls, alive, change_members, children_of, error_of, missing, send, standing_still, wait_until
-from witness import FAILOVER_MS, Witness, two, wait_well
+from peerlinks import INFO, NameServer, all_links, call_by_name, incoming, tls_flags, wait_condition, wait_past
+from witnesses import FAILOVER_MS, Witness, two, wait_well
 
 pytestmark = pytest.mark.slow
 
-INFO = ["--log-level=info"]
 CANNOT_RECONNECT = "peer-cannot-reconnect"
 LIFETIME = 25                   # seconds; enough for a cluster to start
 FULL_HEADER = 184               # bytes
 STALL = 10                      # seconds; longer than the timeouts of a link
-
-
-def tls_flags(ca, cert, key):
-    return [*INFO, "--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + ca, "--peer-client-cert-auth"]
-
-
-def wait_condition(members, name, raised=1):
-    for member in members:
-        wait_until(lambda m=member: m.metrics().get('rusd_condition{condition="%s"}' % name) == raised,
-                   "%s is %d on %s" % (name, raised, member.name), every=0.2)
-
-
-def incoming(member):
-    """The processes of a member's incoming links.  Each exits when its connection closes."""
-    return member.titled("control from") + member.titled("entries from")
-
-
-def all_links(cluster):
-    count = len(cluster.members)
-
-    def complete():
-        pids = [pid for member in cluster.members.values() for pid in incoming(member)]
-        return len(pids) == 2 * count * (count - 1) and pids
-    return wait_until(complete, "all links are open")
-
-
-def wait_past(moment):
-    wait_until(lambda: time.time() > moment, "the fault has lasted long enough", every=0.2)
 
 
 def reconnect_all(cluster):
@@ -96,7 +67,7 @@ def test_election_after_expiry(program, directory):
         leader.stop(signal.SIGKILL)
         for member in followers:
             with contextlib.closing(Client(member.endpoint)) as client:
-                transfer.put(client, b"elected", b"1")
+                peerlinks.put(client, b"elected", b"1")
         ca.issue("member", ip="127.0.0.1")
         wait_condition(followers, CANNOT_RECONNECT, 0)
         cluster.start([leader])
@@ -113,7 +84,7 @@ def test_witness_votes_after_expiry(options, directory):
         leader = cluster.members[cluster.wait_leader()]
         leader.stop(signal.SIGKILL)
         with contextlib.closing(Client(next(m for m in cluster.members.values() if m is not leader).endpoint)) as client:
-            transfer.put(client, b"elected", b"1")
+            peerlinks.put(client, b"elected", b"1")
 
 
 def test_client_connection_outlives_expiry(program, directory):
@@ -189,7 +160,7 @@ def test_revocation_closes_links(program, directory):
             wait_until(links_are_closed, "the revoked member has no links")
             assert connection.sock.recv(1) == b""
         with contextlib.closing(Client(others[0].endpoint)) as client:
-            transfer.put(client, b"k", b"1")
+            peerlinks.put(client, b"k", b"1")
         assert all(set(incoming(member)) <= set(links) for member in others)
 
 
@@ -222,7 +193,7 @@ def test_dns_outage(program):
 def write_bulk(member, megabytes):
     with contextlib.closing(Client(member.endpoint)) as client:
         for _ in range(megabytes):
-            transfer.put(client, b"bulk", os.urandom(1 << 20))
+            peerlinks.put(client, b"bulk", os.urandom(1 << 20))
 
 
 @pytest.mark.parametrize("stalled", ["receiver", "sender", "everything"])
@@ -245,9 +216,9 @@ def test_stall_closes_no_link(program, stalled):
 
 @pytest.mark.parametrize("stalled", ["transfer from", "transfer to"])
 def test_stall_restarts_no_snapshot(program, stalled):
-    with Cluster(program, 3, flags=transfer.FLAGS) as cluster:
+    with Cluster(program, 3, flags=peerlinks.FLAGS) as cluster:
         cluster.start()
-        lagging = transfer.Lagging(cluster, 1)
+        lagging = peerlinks.Lagging(cluster, 1)
         pid, = lagging.member.titled(stalled) + lagging.sender.titled(stalled)
         with standing_still(pid):
             wait_past(time.time() + STALL)

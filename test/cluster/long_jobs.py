@@ -18,9 +18,9 @@ from typing import Iterator
 import pytest
 
 from cluster import Cluster
-from disk_full import loop_mounted
 from group import Group
 from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, noise, wait_until
+from volumes import loop_mounted
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.plain]
 

@@ -20,8 +20,8 @@ import pytest
 
 from certs import Authority
 from cluster import TIMERS_MS, Cluster, Member
-from membership import start_without_data
 from node import Client, Node, Tls, alive, change_members, check, error_of, send, standing_still, wait_until
+from reconfiguration import start_without_data
 
 pytestmark = pytest.mark.slow
 

@@ -8,63 +8,20 @@ import contextlib
 import os
 import signal
 import subprocess
-import tempfile
 
 import pytest
 
 import alone
-from auto import AUTO, Pods, lose_volume, page, waits, writing
-from cluster import STEADY_MS, Cluster
-from node import PATIENCE, Client, Node, check, wait_until, without
+from autocluster import AUTO, WAIT, FilePods, lose_volume, page, waits, writing
+from cluster import Cluster
+from node import PATIENCE, Client, Node, check, wait_until
 
 pytestmark = pytest.mark.slow
 
-# Longer than any test, so that a member which stops has not merely run out of time.
-WAIT = "--shutdown-quorum-wait=1h"
 DELAYS = "delaying the shutdown"
 PENDING = "--members-file is unusable or differs"
 ALLOW = "/readyz?allow=bootstrap"
 ACTIVATE, NOSPACE = 1, 1
-
-
-class FilePods(Pods):
-    """Each member has its own copy of a ConfigMap, which is current when the member starts."""
-
-    def __init__(self, options, count, flags=(), host="127.0.0.1", election_ms=STEADY_MS):
-        super().__init__(options, count, flags=[AUTO, *flags], election_ms=election_ms)
-        self.host = host
-        for m in self.all:
-            m.flags += ["--members-file", os.path.join(m.directory, "list"), "--initial-advertise-peer-urls", self.url(m)]
-            m.argv = lambda usual=m.argv: without(usual(), "--initial-cluster")
-            os.symlink("..data/list", os.path.join(m.directory, "list"))
-
-    def url(self, member):
-        return "http://%s:%d" % (self.host.replace("*", member.name), member.peer)
-
-    def listed(self, size):
-        return ",".join("%s=%s" % (m.name, self.url(m)) for m in self.all[:size])
-
-    def deliver(self, *members, text=None, encoding="utf-8"):
-        """Swaps a symbolic link, as the kubelet does."""
-        for m in members:
-            version = tempfile.mkdtemp(dir=m.directory)
-            with open(os.path.join(version, "list"), "w", encoding=encoding) as file:
-                file.write(self.listed(self.size).replace(",", "\n") + "\n" if text is None else text)
-            os.symlink(version, os.path.join(m.directory, "..new"))
-            os.replace(os.path.join(m.directory, "..new"), os.path.join(m.directory, "..data"))
-
-    def launch(self, *members):
-        self.deliver(*members)
-        super().launch(*members)
-
-    def grow(self, size):
-        before, self.size = self.size, size
-        self.launch(*self.all[before:size])
-        self.deliver(*self.all[:before])
-        return self.settle()
-
-    def declares(self, size):
-        return wait_until(lambda: self.poll("member", "declare").stdout, "the list is shown").splitlines()[0].endswith(" " + self.listed(size))
 
 
 def terminate(*members):

@@ -10,77 +10,16 @@ import os
 import shutil
 import signal
 import socket
-from collections.abc import Callable
 from types import TracebackType
-from typing import Any
 
 import grpc
 import pytest
 
-from cluster import STEADY_MS, Cluster
+from cluster import Cluster
 from node import PATIENCE, Client, Node, change_members, check, error_of, free_ports, standing_still, wait_until
+from reconfiguration import QUIET, STEADY, Joiner, add, add_until, error_free, join, members, put_until, start_without_data, url
 
 pytestmark = pytest.mark.slow
-
-QUIET = ["--log-level=warn"]
-STEADY = ["--election-timeout=%d" % STEADY_MS]      # for a Node that founds a cluster, to match its Joiners
-
-
-def members(client: Client, linearizable: bool = False) -> tuple[dict[int, Any], Any]:
-    """Returns {id: member} as the asked member has applied it."""
-    answer = client.call("Cluster/MemberList", client.message("MemberListRequest", linearizable=linearizable))
-    return {m.ID: m for m in answer.members}, answer.header
-
-
-def add(client: Client, port: int, learner: bool = False) -> Any:
-    return client.call("Cluster/MemberAdd", client.message(
-        "MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % port], isLearner=learner)).member
-
-
-def add_until(client: Client, port: int, learner: bool = False) -> Any:
-    """Adds a member, again and again until it is there.  --strict-reconfig-check demands connections that have existed for 5 s (CLUSTER-21)."""
-    request = client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % port], isLearner=learner)
-    change_members(client, "MemberAdd", request)
-
-    def found() -> Any:
-        try:
-            return next(m for m in members(client, linearizable=True)[0].values() if list(m.peerURLs) == list(request.peerURLs))
-        except grpc.RpcError:
-            return None                             # the leader has just changed
-    return wait_until(found, "the list has the new member")
-
-
-def url(node: Node) -> str:
-    return "http://127.0.0.1:%d" % node.peer
-
-
-class Joiner(Node):
-    """A member that is started after it was added.  Its flags name the present members and itself."""
-
-    def __init__(self, program: str, name: str, others: dict[str, str], election_ms: int = STEADY_MS, **more: Any) -> None:
-        self.name, self.others, self.election_ms = name, dict(others), election_ms
-        super().__init__(program, QUIET, start=False, **more)
-
-    def argv(self) -> list[str]:
-        words = super().argv()
-        words[words.index("--initial-cluster") + 1] = ",".join(
-            "%s=%s" % x for x in sorted(dict(self.others, **{self.name: url(self)}).items()))
-        return words + ["--name", self.name, "--initial-cluster-state", "existing", "--election-timeout", str(self.election_ms)]
-
-
-def join(program: str, first: Node, name: str, others: dict[str, str], client: Client) -> tuple[Joiner, int]:
-    """Adds a member as a learner, starts it, and promotes it when it is in sync."""
-    node = Joiner(program, name, others)
-    try:
-        new = add_until(client, node.peer, learner=True)
-        node.start(PATIENCE)
-        check(new.ID in members(client)[0], "it is not listed")
-        change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=new.ID))
-        return node, new.ID
-    except BaseException:
-        node.explain()
-        node.remove()
-        raise
 
 
 class Three:
@@ -128,25 +67,6 @@ class Three:
                 client.close()
             return seen.pop() + 1 if len(seen) == 1 and seen != {0} else None
         return self.ids.index(wait_until(lambda: error_free(look), "there is a leader") - 1)
-
-
-def error_free(function: Callable[[], Any]) -> Any:
-    import grpc
-    try:
-        return function()
-    except grpc.RpcError:
-        return None
-
-
-def put_until(node: Node, key: bytes, value: bytes) -> None:
-    """Puts a key, again and again until it works, each time through a new connection."""
-    def works() -> bool:
-        client = Client(node.endpoint)
-        try:
-            return error_of(client.put, key, value, timeout=2) is None
-        finally:
-            client.close()
-    wait_until(works, "a write is taken")
 
 
 def test_leader_is_removed(program: str) -> None:
@@ -278,18 +198,6 @@ class Founder(Joiner):
         words = super().argv()
         words[words.index("existing")] = "new"
         return words
-
-
-def start_without_data(node: Node) -> None:
-    """Starts one of three founders with an empty directory, at log level info, and waits for its end.  It gives the two others an election timeout.
-    If neither responds in time, it creates a WAL before they refuse it, so the start is repeated."""
-    def got_response() -> bool:
-        seen = len(node.log())
-        shutil.rmtree(node.data)
-        node.launch()
-        node.wait(PATIENCE)
-        return sum("could not fetch the member list from a peer" in line for line in node.log()[seen:]) < 2
-    wait_until(got_response, "another founder responds in time", 2 * PATIENCE)
 
 
 def test_lost_data_do_not_found_anew(program: str) -> None:

@@ -12,10 +12,10 @@ import subprocess
 
 import pytest
 
+from bad_data import SOUND, alarms, begun, spoil
 from cluster import Cluster, Member
-from corrupt import SOUND, alarms, begun, spoil
-from membership import Joiner, add_until, error_free, members, put_until
 from node import Client, Node, change_members, check, error_of, free_ports, wait_until
+from reconfiguration import Joiner, add_until, error_free, members, put_until
 
 pytestmark = pytest.mark.slow
 

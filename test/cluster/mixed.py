@@ -13,18 +13,19 @@ import threading
 
 import pytest
 
-import auto
+import auto_scenarios as auto
+import autocluster
 import node
-import ownership
-import takeover
+import takeover_scenarios as takeover
+import takeovers
 from node import Node, wait_until
-from takeover import programs  # noqa: F401
-from upgrade import LAST, LAST_LEVEL, released, version_of
+from takeovers import programs  # noqa: F401
+from upgrades import LAST, LAST_LEVEL, released, version_of
 
 pytestmark = pytest.mark.plain
 
-CREATING = {auto.test_bootstrap, auto.test_restore, ownership.test_forbidden, ownership.test_restored_beside_survivor, ownership.test_beside_restored,
-            takeover.test_with_automatic_membership, takeover.test_swapped_under_load, takeover.test_corrupt_members}
+CREATING = {auto.check_bootstrap, auto.check_restore, auto.check_forbidden, auto.check_restored_beside_survivor, auto.check_beside_restored,
+            takeover.check_with_automatic_membership, takeover.check_swapped_under_load, takeover.check_corrupt_members}
 
 
 def has_higher_level(member):
@@ -33,7 +34,7 @@ def has_higher_level(member):
 
 @pytest.fixture(autouse=True, params=[("m0", "m2"), ("m1", "m3")], ids="+".join)
 def old_members(request, monkeypatch, program, test):
-    old, launch, begin = released(LAST), Node.launch, auto.Pods.begin
+    old, launch, begin = released(LAST), Node.launch, autocluster.Pods.begin
     old_names, launched, members = set(request.param), set(), set()
 
     def launch_either(member, *arguments, **keywords):
@@ -60,37 +61,37 @@ def old_members(request, monkeypatch, program, test):
         if any(m.program == program and m.logged("too old for this cluster") for m in members):
             old_names.clear()
             for member in [m for m in members if m.program == old and m.process.poll() is None]:
-                takeover.kill(member)
+                takeovers.kill(member)
                 member.launch()
 
     def wait_and_upgrade(condition, *arguments, **keywords):
         return wait_until(lambda: upgrade_if_refused() or condition(), *arguments, **keywords)
 
     monkeypatch.setattr(Node, "launch", launch_either)
-    monkeypatch.setattr(auto.Pods, "begin", begin_with_old_seed)
+    monkeypatch.setattr(autocluster.Pods, "begin", begin_with_old_seed)
     if test in CREATING:
-        for module in node, auto, ownership, takeover:
+        for module in node, auto, autocluster, takeover, takeovers:
             monkeypatch.setattr(module, "wait_until", wait_and_upgrade)
     yield
     assert {old, program} <= launched
 
 
 def in_tier(tier, *tests):
-    return [pytest.param(test, id=test.__name__.removeprefix("test_"), marks=tier) for test in tests]
+    return [pytest.param(test, id=test.__name__.removeprefix("check_"), marks=tier) for test in tests]
 
 
 @pytest.mark.parametrize("test", [
-    *in_tier(pytest.mark.slow, auto.test_lost_volumes, auto.test_lost_quorum, ownership.test_forbidden),
-    *in_tier(pytest.mark.long, auto.test_bootstrap, auto.test_resizing, auto.test_with_witness, auto.test_stopped_survivors, auto.test_equal_survivors,
-             auto.test_restore, ownership.test_forced_copy, ownership.test_restored_beside_survivor, ownership.test_added_by_hand,
-             ownership.test_unchecked_force, ownership.test_grown_seed, ownership.test_beside_archive, ownership.test_beside_restored)])
+    *in_tier(pytest.mark.slow, auto.check_lost_volumes, auto.check_lost_quorum, auto.check_forbidden),
+    *in_tier(pytest.mark.long, auto.check_bootstrap, auto.check_resizing, auto.check_with_witness, auto.check_stopped_survivors, auto.check_equal_survivors,
+             auto.check_restore, auto.check_forced_copy, auto.check_restored_beside_survivor, auto.check_added_by_hand,
+             auto.check_unchecked_force, auto.check_grown_seed, auto.check_beside_archive, auto.check_beside_restored)])
 def test_membership(options, test):
     test(options)
 
 
 @pytest.mark.parametrize("test", [
-    *in_tier(pytest.mark.slow, takeover.test_with_automatic_membership),
-    *in_tier(pytest.mark.long, takeover.test_swapped_under_load, takeover.test_empty_member, takeover.test_corrupt_members)])
+    *in_tier(pytest.mark.slow, takeover.check_with_automatic_membership),
+    *in_tier(pytest.mark.long, takeover.check_swapped_under_load, takeover.check_empty_member, takeover.check_corrupt_members)])
 def test_takeover(test):
     """The release has no injection points, which rules out the tests that kill a takeover."""
     test()

@@ -17,6 +17,7 @@ import pytest
 
 from certs import Authority
 from node import PATIENCE, Client, Node, Tls, check, children_of, error_of, free_ports, wait_until
+from rawclients import get, plain
 
 pytestmark = pytest.mark.slow
 only_rusd = pytest.mark.skipif("os.path.basename(config.option.server or 'rusd') != 'rusd'", reason="only for rusd")
@@ -35,19 +36,6 @@ class Unix(http.client.HTTPConnection):
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self.path)
-
-
-def get(connection: http.client.HTTPConnection, path: str) -> tuple[int, str]:
-    try:
-        connection.request("GET", path)
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
-    finally:
-        connection.close()
-
-
-def plain(port: int, path: str, timeout: float = PATIENCE) -> tuple[int, str]:
-    return get(http.client.HTTPConnection("127.0.0.1", port, timeout=timeout), path)
 
 
 @pytest.mark.smoke

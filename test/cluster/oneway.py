@@ -18,41 +18,16 @@ from collections.abc import Iterator
 import pytest
 
 import alone
-from certs import Authority
 from cluster import Cluster, Member
 from node import PATIENCE, Client, check, send, wait_until
+from peerlinks import ELSEWHERE, LENDS, Certificates, live_elsewhere
 
 pytestmark = pytest.mark.slow
 
-ELSEWHERE = "127.0.0.2"         # m2 listens there, and connects from 127.0.0.1 like all others
 NOWHERE = "127.0.0.9"           # what is sent there vanishes
-LENDS = "using a reverse connection because this member cannot connect to the peer"
 
 # Little of the log is kept, so that a member needs the state after a short while.
 SHORT_LOG = ["--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0"]
-
-
-class Certificates:
-    """Each is valid for the members' authority, and names other addresses."""
-
-    def __init__(self, directory: str) -> None:
-        self.authority = Authority(directory, "authority")
-        self.usual = self.flags(*self.authority.issue("usual", ip="127.0.0.1"))
-        self.both_files = self.authority.issue("both", ip="127.0.0.1,IP:" + ELSEWHERE)
-        self.refused_files = self.authority.issue("refused", ip=ELSEWHERE)
-        self.both, self.refused = self.flags(*self.both_files), self.flags(*self.refused_files)
-        self.nobody = self.flags(*self.authority.issue("nobody", ip="127.0.0.3"))
-
-    def flags(self, cert: str, key: str) -> list[str]:
-        return ["--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + self.authority.cert, "--peer-client-cert-auth"]
-
-
-def live_elsewhere(cluster: Cluster, scheme: str) -> None:
-    """Gives m2 another address in the flags of all members."""
-    port = cluster.members["m2"].routed
-    for member in cluster.members.values():
-        argv = member.argv
-        member.argv = lambda argv=argv: [word.replace("https://127.0.0.1:%d" % port, "%s://%s:%d" % (scheme, ELSEWHERE, port)) for word in argv()]
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ import vectors
 from node import check, wait_until
 
 if TYPE_CHECKING:
-    from withdrawal import Session
+    from withdrawal_model import Session
 
 PLACES = [b"a/", b"b/", b"c/"]
 BULK_KEYS = 40                  # in each place, and far more bytes than the buffers between server and client hold

@@ -10,10 +10,10 @@ import subprocess
 import grpc
 import pytest
 
-from checkconfig import check_config
 from cluster import Cluster
+from commands import check_config
 from node import PATIENCE, Node, Tls, free_ports, missing, wait_until
-from witness_server import Witness
+from witnesses import WitnessServer
 
 pytestmark = pytest.mark.slow
 
@@ -114,5 +114,5 @@ def test_before_startup(program):
 
 
 def test_witness(build, directory):
-    with Witness(build + "/rusd_witness", directory + "/witness") as witness:
+    with WitnessServer(build + "/rusd_witness", directory + "/witness") as witness:
         assert grpc_code(witness.endpoint, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED

@@ -11,10 +11,9 @@ import subprocess
 
 import pytest
 
-from archive import QUICK
-from archiving import keys_of, put
-from auto import AUTO, waits
-from corrupt import begun, spoil
+from archivedirs import QUICK, keys_of, put
+from autocluster import AUTO, waits
+from bad_data import begun, spoil
 from node import PATIENCE, Client, Node, wait_until
 from paste import logged, obey, paste, quoted
 

@@ -14,7 +14,7 @@ import pytest
 
 from cluster import ELECTION_MS, Cluster
 from node import PATIENCE, Client, change_members, check, wait_until
-from witness import Witness
+from witnesses import Witness
 
 pytestmark = pytest.mark.smoke
 

@@ -20,12 +20,11 @@ import threading
 import pytest
 
 import content
-from archive import Archive, restored
+from archivedirs import Archive, restored
+from bad_wal import FLAGS, NO_LIMIT, crash, has, lose_tail, wait_healed, write
 from cluster import Cluster
 from node import PATIENCE, Client, Node, alive, children_of, error_of, missing, send, wait_until
 from tiers import amounts
-from wal_corruption import FLAGS, crash, has, write
-from wal_repair import NO_LIMIT, lose_tail, wait_healed
 
 FS_IOC_SHUTDOWN = 0x8004587D
 # Without a log flush, unsynced renames are lost.  With one they survive, but the unsynced data of the renamed file does not.

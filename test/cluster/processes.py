@@ -14,11 +14,11 @@ import socket
 import subprocess
 import time
 import urllib.request
-from typing import Any, BinaryIO
 
 import pytest
 
 from node import PATIENCE, SLOW_WRITES, Client, Node, alive, check, children_of, error_of, wait_until
+from rawclients import message, upgrade, websocket_frame
 
 pytestmark = pytest.mark.slow
 
@@ -289,39 +289,18 @@ def test_listeners_hold_up_no_stop(program: str) -> None:
             client.close()
 
 
-def frame(text: bytes) -> bytes:
-    """Returns a WebSocket message.  The mask of zeros leaves the text as it is."""
-    size = len(text)
-    length = bytes([0x80 | size]) if size < 126 else b"\xfe" + size.to_bytes(2, "big") if size < 65536 else b"\xff" + size.to_bytes(8, "big")
-    return b"\x81" + length + bytes(4) + text
-
-
-def message(stream: BinaryIO) -> dict[str, Any]:
-    kind, length = stream.read(2)
-    check(kind == 0x81, "a frame of kind %#x" % kind)
-    return json.loads(stream.read(int.from_bytes(stream.read(2), "big") if length == 126 else length))
-
-
-def upgrade(s: socket.socket, stream: BinaryIO, path: str, more: bytes = b"") -> list[bytes]:
-    """Returns the headers of the answer."""
-    s.sendall(b"GET %s HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-              b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n%s\r\n" % (path.encode(), more))
-    check(stream.readline().startswith(b"HTTP/1.1 101 "), "no upgrade")
-    return list(iter(stream.readline, b"\r\n"))
-
-
 def test_watch_by_websocket(program: str) -> None:
     """Browsers and some storage systems watch in this way: requests and answers go through one connection at the same time."""
     with Node(program, QUIET) as server, socket.create_connection(("127.0.0.1", server.client), PATIENCE) as s, s.makefile("rb") as stream:
         upgrade(s, stream, "/v3/watch")
-        s.sendall(frame(b'{"create_request":{"key":"YQ=="}}'))
+        s.sendall(websocket_frame(b'{"create_request":{"key":"YQ=="}}'))
         check(message(stream)["result"]["created"], "no watch")
         client = Client(server.endpoint)
         client.put(b"a", b"1")
         check(message(stream)["result"]["events"][0]["kv"]["value"] == "MQ==", "not what was put")
-        s.sendall(frame(b'{"progress_request":{}}'))
+        s.sendall(websocket_frame(b'{"progress_request":{}}'))
         check(message(stream)["result"]["watch_id"] == "-1", "no progress")
-        s.sendall(frame(b'{"broken') + b"\x89\x80\0\0\0\0")
+        s.sendall(websocket_frame(b'{"broken') + b"\x89\x80\0\0\0\0")
         check(stream.read(2) == b"\x8a\0", "no answer to a ping after a broken message")
         client.put(b"a", b"2")
         client.close()
@@ -346,7 +325,7 @@ def test_login_by_websocket(program: str) -> None:
         for password in ("b", "b" * 200000):
             with socket.create_connection(("127.0.0.1", server.client), PATIENCE) as s, s.makefile("rb") as stream:
                 upgrade(s, stream, "/v3/auth/authenticate")
-                s.sendall(frame(json.dumps({"name": "a", "password": password}).encode()))
+                s.sendall(websocket_frame(json.dumps({"name": "a", "password": password}).encode()))
                 check(message(stream)["message"] == "etcdserver: authentication is not enabled", "another answer")
 
 

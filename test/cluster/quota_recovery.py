@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from cluster import Cluster
-from disk_full import tmpfs
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise, wait_until
 from skips import last_skip
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 

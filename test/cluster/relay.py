@@ -19,8 +19,8 @@ from pathlib import Path
 import pytest
 
 from filtered import stays_dumpable
-from monitored import get, plain
 from node import DEBIAN_PYTHON, PATIENCE, Client, Node, Tls, children_of, free_ports, missing, standing_still, state_of, wait_until
+from rawclients import get, plain
 
 pytestmark = pytest.mark.slow
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to look into the processes")

@@ -9,10 +9,10 @@ import pytest
 
 from cluster import Cluster
 from content import told
-from follow import Tools, begins, revision_of
 from node import Client, Node, error_of, wait_until
 from skips import KEEP_REVISION, clock_revision, last_skip
-from upgrade import LAST, released
+from standbys import Tools, begins, revision_of
+from upgrades import LAST, released
 
 pytestmark = pytest.mark.slow
 

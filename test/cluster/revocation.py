@@ -13,38 +13,18 @@ from pathlib import Path
 
 import pytest
 
-import transfer
+import peerlinks
 from certs import Authority
 from cluster import Cluster
-from links import all_links, tls_flags, wait_condition
+from handshakes import join_files, refusal, replace, serial_of, serial_shown
 from node import PATIENCE, Client, Node, Tls, alive, error_of, standing_still, wait_until
-from oneway import ELSEWHERE, LENDS, Certificates, live_elsewhere
-from tls import join_files, refusal, replace, serial_of, serial_shown
-from upgrade import LAST, released, restart
-from witness import FAILOVER_MS, Witness, two, wait_well
+from peerlinks import ELSEWHERE, LENDS, Certificates, all_links, live_elsewhere, moving, tls_flags, wait_condition
+from upgrades import LAST, released, restart
+from witnesses import FAILOVER_MS, Witness, two, wait_well
 
 pytestmark = pytest.mark.slow
 
 MOVED = "moved a peer link"
-
-
-@contextlib.contextmanager
-def moving(cluster, kept=0):
-    """After the block, all but `kept` links move, without an election or a failed write."""
-    members = cluster.members.values()
-    cluster.all_write(b"k")
-    links = all_links(cluster)
-
-    def disruptions():
-        return [(m.told_status().raftTerm, sum("lost the connection" in line for line in m.log())) for m in members]
-
-    before = disruptions()
-    yield
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(contextlib.closing(Client(m.endpoint))) for m in members]
-        wait_until(lambda: all(client.put(b"k", b"1") for client in clients) and sum(map(alive, links)) == kept, "the links move", every=0.05)
-    cluster.all_write(b"k")
-    assert disruptions() == before
 
 
 def issue(ca, name, **fields):
@@ -86,7 +66,7 @@ def check_cut_off(cluster):
     wait_condition(others, "peer-refused")
     wait_until(lambda: [active_peers(member) for member in others] == [1, 1], "the revoked member counts as disconnected")
     with contextlib.closing(Client(others[0].endpoint)) as client, contextlib.closing(Client(revoked.endpoint)) as outsider:
-        transfer.put(client, b"confidential", b"1")
+        peerlinks.put(client, b"confidential", b"1")
         assert error_of(outsider.put, b"planted", b"1", timeout=2)
         assert not client.range(b"planted").kvs
     assert not has_stored(revoked, b"confidential")
@@ -120,7 +100,7 @@ def test_revoked_while_down(program, directory, name, old):
         if old == "m0 m1":
             revoked.flags.append("--peer-crl-file=" + ca.path("ca.crl"))
         with contextlib.closing(Client(others[0].endpoint)) as client:
-            transfer.put(client, b"confidential", b"1")
+            peerlinks.put(client, b"confidential", b"1")
         revoked.launch()
         if old == "m0 m1":
             wait_until(lambda: sum("peer connection closed" in line for line in revoked.log()) >= 2, "m2 discards what the leader sends")
@@ -145,7 +125,7 @@ def test_joining_with_crl(program, directory):
     with Cluster(program, 3, flags=flags, scheme="https") as cluster:
         learner, = cluster.start_with_learners(1)
         with contextlib.closing(Client(cluster.members["m0"].endpoint)) as client:
-            transfer.put(client, b"confidential", b"1")
+            peerlinks.put(client, b"confidential", b"1")
         wait_until(lambda: has_stored(learner, b"confidential"), "the learner replicates", every=0.2)
 
 
@@ -224,7 +204,7 @@ def test_witness_link_moves(options, directory):
         leader, follower = wait_well(cluster)
         leader.stop(signal.SIGKILL)
         with contextlib.closing(Client(follower.endpoint)) as client:
-            transfer.put(client, b"elected", b"1")
+            peerlinks.put(client, b"elected", b"1")
         ca.revoke(path)
         follower.tells("its certificate is revoked", "the witness link closes")
 

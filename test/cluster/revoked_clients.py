@@ -15,10 +15,10 @@ import grpc
 import pytest
 
 from cluster import Cluster
-from links import tls_flags, wait_condition, wait_past
+from handshakes import join_files, refusal
 from node import DEDICATED, PATIENCE, POOLED, Client, Tls, free_ports, wait_until
-from processes import frame, message, upgrade
-from tls import join_files, refusal
+from peerlinks import tls_flags, wait_condition, wait_past
+from rawclients import message, upgrade, websocket_frame
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("mode", [DEDICATED, POOLED], ids=["dedicated", "pooled"])]
 
@@ -60,7 +60,7 @@ class Connections:
         self.websocket = stack.enter_context(tls.context().wrap_socket(socket.create_connection(("127.0.0.1", member.client), PATIENCE), server_hostname="127.0.0.1"))
         self.frames = stack.enter_context(self.websocket.makefile("rb"))
         upgrade(self.websocket, self.frames, "/v3/watch")
-        self.websocket.sendall(frame(b'{"create_request":{"key":"aw=="}}'))
+        self.websocket.sendall(websocket_frame(b'{"create_request":{"key":"aw=="}}'))
         assert message(self.frames)["result"]["created"]
         self.client = stack.enter_context(contextlib.closing(Client(member.endpoint, tls))).connect()
         send, self.watch = self.client.duplex("Watch/Watch")

@@ -14,13 +14,13 @@ from typing import Any
 
 import pytest
 
-from auto import page
-from checkconfig import check_config
+from autocluster import page
 from cluster import Cluster
-from follow import Tools, begins
+from commands import check_config
 from node import PATIENCE, SLOW_DISK, Client, Node, Tls, change_members, check, children_of, error_of, wait_until
 from paste import logged, obey
-from upgrade import LAST, released, restart
+from standbys import Tools, begins
+from upgrades import LAST, released, restart
 
 pytestmark = pytest.mark.slow
 

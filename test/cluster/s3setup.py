@@ -2,78 +2,20 @@
 
 test/cluster/s3setup.py
 """
-import base64
-import contextlib
-import http.client
 import json
-import os
 import pathlib
 import re
 import shlex
-import shutil
-import subprocess
-import tempfile
 
 import pytest
 
-from auto import AUTO, lose_volume, waits
-from node import PATIENCE, TOP, Node, free_ports, missing, wait_until
+import buckets
+from autocluster import AUTO, lose_volume, waits
+from node import TOP
 
 pytestmark = pytest.mark.slow
 
-TOOLS = TOP + "/build/s3/bin/"      # from .ci/run
-
-
-class Shell:
-    """Keeps exported variables between scripts, and passes them to its node."""
-
-    def __init__(self, top, node):
-        self.top, self.node = top, node
-        self.environment = node.environment = {
-            "PATH": "%s:%s" % (top, os.environ["PATH"]), "HOME": str(top), "TMPDIR": str(top), "ETCDCTL_ENDPOINTS": node.endpoint,
-            "AWS_EC2_METADATA_DISABLED": "true", "AWS_CA_BUNDLE": "", "MC_UPDATE": "off"}
-
-    def link(self, program):
-        (self.top / os.path.basename(program)).symlink_to(os.path.abspath(shutil.which(program) or missing(program)))
-
-    def run(self, script):
-        ended = subprocess.run(["bash", "-euc", script + "\nenv -0 >exports"], cwd=self.top, env=self.environment, stdin=subprocess.DEVNULL,
-                               capture_output=True, text=True, timeout=4 * PATIENCE)
-        assert ended.returncode == 0, script + ended.stdout + ended.stderr
-        self.environment.update(pair.split("=", 1) for pair in (self.top / "exports").read_text().split("\0") if pair)
-        return ended.stdout
-
-
-@pytest.fixture(params=["rclone", TOOLS + "rclone"], ids=["system", "recent"])
-def shell(request, program, ctl):
-    with Node(program, start=False) as node:
-        node.name = "default"
-        made = Shell(pathlib.Path(tempfile.mkdtemp()), node)
-        made.link(request.param)
-        made.link(ctl)
-        yield made
-
-
-@pytest.fixture
-def minio(shell):
-    shell.link(TOOLS + "minio")
-    shell.link(TOOLS + "mc")
-    address, password = "127.0.0.1:%d" % free_ports(1)[0], os.urandom(12).hex()
-    shell.environment.update(ADMIN_USER="admin", ADMIN_PASSWORD=password)
-    settings = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": password, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
-                "MINIO_KMS_SECRET_KEY": "backup-key:" + base64.b64encode(os.urandom(32)).decode()}
-
-    def is_ready():
-        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
-            connection.request("GET", "/minio/health/cluster")
-            return connection.getresponse().status == 200
-
-    with subprocess.Popen(["minio", "server", "--quiet", "--address", address, shell.top / "s3"], env={**shell.environment, **settings}) as server:
-        try:
-            wait_until(is_ready, "MinIO is ready", every=0.2)
-            yield "http://" + address
-        finally:
-            server.kill()
+minio, shell = buckets.minio, buckets.shell
 
 
 def refuses_wrong_password(shell, remote):

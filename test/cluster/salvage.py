@@ -29,14 +29,12 @@ from typing import Any
 import pytest
 
 from cluster import Cluster
-from crc import crc32c
 from node import PATIENCE, Client, Node, check, error_of, free_ports, kill_together, missing, noise, wait_bootstrapped, wait_until
+from page_edits import BUMP, CORRUPT, KEYS, PAGE, SECTOR, overwrite, reseal
 from tiers import amounts
 
 pytestmark = pytest.mark.slow
 
-KEYS, PAGE, SECTOR = 600, 8192, 512
-CORRUPT, BUMP = 7, 10 ** 9
 KEY_INDEX, HISTORY, SYSTEM = 1120, 1136, 1152       # offsets of the roots in the control record
 FLAGS = ["--wal-segment-size=1MiB", "--checkpoint-interval=24h", "--bcrypt-cost=4"]
 Fault = Callable[[str], None]
@@ -225,11 +223,6 @@ def recorded_flush(directory: str) -> int:
     return max(struct.unpack_from("<Q", data, copy + 24)[0] for copy in (0, 4096))
 
 
-def overwrite(path: pathlib.Path, offset: int, data: bytes = b"EVIL") -> None:
-    with open(path, "r+b") as file:
-        os.pwrite(file.fileno(), data, offset)
-
-
 def rot(pattern: str, text: bytes) -> Fault:
     def fault(directory: str) -> None:
         path = file_of(directory, pattern)
@@ -278,10 +271,6 @@ def bad_newest_control(directory: str) -> None:
 
 def removed(pattern: str) -> Fault:
     return lambda directory: file_of(directory, pattern).unlink()
-
-
-def reseal(path: pathlib.Path, page: int) -> None:
-    overwrite(path, page * PAGE, struct.pack("<I", crc32c(path.read_bytes()[page * PAGE + 4:(page + 1) * PAGE])))
 
 
 def forged_root(offset_in_cell: int) -> Fault:

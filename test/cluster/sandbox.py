@@ -7,8 +7,6 @@ test/cluster/sandbox.py
 from __future__ import annotations
 
 import contextlib
-import ctypes
-import errno
 import json
 import os
 import socket
@@ -23,6 +21,7 @@ from certs import Authority
 from cluster import Cluster
 from node import PATIENCE, TOP, Client, Node, change_members, check, denials_under, error_of, free_ports, standing_still, wait_until
 from otlp import Sink, tracing_flags
+from proctypes import SUPPORT
 
 ALWAYS = {"wake", "signal-self"}
 NEVER = {"unprotect-root", "unprotect-pages", "discard-root", "discard-pages"}      # the mappings themselves forbid these
@@ -38,10 +37,6 @@ libc.capset((ctypes.c_uint32 * 2)(0x20080522, 0), (ctypes.c_uint32 * 6)())
 libc.prctl(0x59616d61, ctypes.c_long(-1), 0, 0, 0)
 print(flush=True)
 sys.stdin.read()"""
-LIBC = ctypes.CDLL(None, use_errno=True)
-# Determined here, so that a server that wrongly disables a mechanism fails instead of being skipped.
-SUPPORT = {"seccomp": LIBC.prctl(22, 2, None, 0, 0) == -1 and ctypes.get_errno() == errno.EFAULT,
-           "landlock": LIBC.syscall(444, None, None, 1) > 0, "mseal": LIBC.syscall(462, None, None, None) == 0}
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not SUPPORT["seccomp"], reason="no seccomp")]
 

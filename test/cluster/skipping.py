@@ -12,46 +12,26 @@ import os
 import shutil
 import signal
 import socket
-import subprocess
-import tarfile
 import threading
 from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 import pytest
 
-from archive import QUICK, Archive, restored, state_of
-from archive_levels import levels_of_parts
-from archiving import keys_of, put
+from archivedirs import QUICK, Archive, keys_of, levels_of_parts, put, restored, state_of
+from comparisons import as_root, compare, raise_level, write
 from frames import END_HEADERS, HEADERS, SETTINGS, field, frame
-from node import Client, change_members, error_of, wait_until
-from opens import as_root, compare, raise_level, write
+from node import change_members, error_of, wait_until
+from older_data import errors_of, unpack_older, witness_in
 from stored import HERE as SETS, PEER_PORT, Member, State, administer, peer_url, take_addresses, unpack
-from upgrade import LAST, LAST_LEVEL, LEVEL, TOO_OLD, ask_ctl, raised, refused_by_its_directory, released, version_of
+from upgrades import LAST, LAST_LEVEL, LEVEL, TOO_OLD, ask_ctl, raised, refused_by_its_directory, released, version_of
 from writers import hashes_agree
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("stored")]
 
-OLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "older")
 SETS_BY_LEVEL = {1: "b69914c", 15: "9c1d607", 18: "150530d"}
 LEVEL_DENSE = 17                # below it, the last release would misread the cells that this version writes
 READY = "ready to serve client requests"
-WITNESS = "http://127.0.2.100:%d" % PEER_PORT
-SMALL_WAL = ["--wal-segment-size=1MiB", "--max-request-bytes=100000"]
-
-
-def unpack_older(name: str, directory: str | os.PathLike[str]) -> None:
-    with tarfile.open(os.path.join(OLDER, name + ".tar.xz")) as tar:
-        tar.extractall(directory)
-
-
-@contextlib.contextmanager
-def witness_in(program: str, directory: str) -> Iterator[None]:
-    with subprocess.Popen([program, "--data-dir", directory + "/witness", "--listen-client-urls", WITNESS], stderr=subprocess.DEVNULL) as witness:
-        try:
-            yield
-        finally:
-            witness.kill()
 
 
 @contextlib.contextmanager
@@ -73,11 +53,6 @@ def start(program: str, *members: Member) -> None:
         member.launch()
     for member in members:
         member.wait_ready()
-
-
-def errors_of(member: Member) -> list[str]:
-    with contextlib.closing(Client(member.endpoint)) as client:
-        return list(client.status().errors)
 
 
 def has_the_write(member: Member, want: State) -> bool:

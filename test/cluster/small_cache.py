@@ -23,9 +23,9 @@ import pytest
 from askers import ENDED, Asker, Hashes, difference
 from changes import Writer
 from highest import Highest
+from kills import ESSENTIAL, injection_points, kill_something
 from model import Model, Query, answer_of
 from node import PATIENCE, SLOW_DISK, Client, Failure, Node, check, error_of, standing_still, wait_until
-from torture import ESSENTIAL, injection_points, kill_something
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.busy, pytest.mark.dedicated]
 

@@ -15,9 +15,9 @@ from contextlib import closing, suppress
 import pytest
 
 from cluster import Cluster
-from filesystems import WithoutLinks
 from node import PATIENCE, Client, Node, check, wait_until
-from restoring import ctl, get, number, put, restore
+from restorers import ctl, get, number, put, restore
+from volumes import WithoutLinks
 
 pytestmark = pytest.mark.slow
 

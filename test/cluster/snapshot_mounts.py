@@ -11,12 +11,10 @@ import sys
 
 import pytest
 
-from disk_full import tmpfs
-from keylisting import command
-from keyrecovery import Store
+from buckets import TOOLS
+from keytools import IO, Store, command, filled_store, hash_of, run, saved, zstd
 from node import Node, missing, wait_until
-from s3setup import TOOLS
-from snapshot_pipes import IO, filled_store, hash_of, run, saved, zstd
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
 

@@ -22,47 +22,17 @@ import zipfile
 import grpc
 import pytest
 
-from archive_reading import FAST, begin_archiving
-from disk_full import tmpfs
-from keyhistory import add_backup
-from keylisting import command, on_terminal
-from keyrecovery import Store
-from node import PATIENCE, Node, missing
+from keytools import INTERRUPTED, IO, USAGE, Store, add_backup, command, filled_store, hash_of, on_terminal, run, saved, zstd
+from node import PATIENCE, Node
+from restorers import FAST, begin_archiving
+from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
-
-INTERRUPTED, IO, USAGE = 5, 6, 128
 
 
 @pytest.fixture
 def store(ctl, node):
     return filled_store(ctl, node)
-
-
-def filled_store(ctl, node):
-    store = Store(ctl, node)
-    rng = random.Random(1)
-    store.fill({b"key-%d" % i: rng.randbytes(50_000) + b"text " * 20_000 for i in range(10)})
-    return store
-
-
-def run(argv, data=None, status=0, **options):
-    done = subprocess.run(argv, input=data, capture_output=True, timeout=PATIENCE, **options)
-    assert done.returncode == status, done.stderr
-    return done
-
-
-def zstd(data, *words, status=0):
-    return run([shutil.which("zstd") or missing("zstd"), "-c", *words], data, status).stdout
-
-
-def saved(store, *words):
-    done = run(command(store, "snapshot", "save", "--stdout", *words), env=dict(os.environ, TMPDIR="/nonexistent"))
-    return done.stdout
-
-
-def hash_of(ctl, *words, data=None):
-    return json.loads(run([ctl, "hashkv", "-w", "json", *words], data).stdout)["hash"]
 
 
 def test_round_trip(store, ctl, tmp_path):

@@ -12,12 +12,11 @@ import urllib.request
 
 import pytest
 
-from auto import AUTO, Pods, lose_volume, waits
+from autocluster import AUTO, LISTENS_LONG, Pods, lose_volume, peer_url, refuses_to_start, waits
+from buckets import RESTORE, content, site, started, top  # noqa: F401
 from certs import Authority
 from cluster import ELECTION_MS, TIMERS_MS
 from node import PATIENCE, Client, free_ports, send, wait_until
-from ownership import LISTENS_LONG, peer_url, refuses_to_start
-from recovery import RESTORE, content, site, started, top  # noqa: F401
 
 pytestmark = pytest.mark.slow
 

@@ -19,144 +19,48 @@ import socket
 import subprocess
 import sys
 import tempfile
-import threading
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
 
 import pytest
 
 import content
-from certs import Authority
+import takeover_scenarios
+import takeovers
 from cluster import ELECTION_MS, Cluster, Member
-from disk_full import tmpfs
-from node import PATIENCE, SLOW_DISK, TOP, Client, Node, alive, change_members, check, children_of, error_of, free_ports, title_of, wait_until
+from node import PATIENCE, SLOW_DISK, TOP, Node, change_members, check, children_of, error_of, free_ports, title_of, wait_until
 from proctypes import check_row
 from skips import last_skip
+from takeovers import TAKE, as_etcd, as_rusd, connect, fails, files, keys, kill, members, programs, put, rotten, same_files, set_alarm, stopped_cluster, undo, waits  # noqa: F401
+from volumes import tmpfs
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
 FENCE = "ffffffffffffffff-0000000000000000.wal"
-TAKE = {"RUSD_TAKE_OVER_ETCD": "true", "RUSD_WAL_SEGMENT_SIZE": "1MiB", "RUSD_MAX_REQUEST_BYTES": "400000",
-        "RUSD_FEATURE_GATES": "InitialCorruptCheck=true"}
 STEPS = ["takeover-build", "takeover-built", "takeover-fenced", "takeover-set-aside", "staging-move", "takeover-installed"]
 FILTERED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib", "filtered.py")
-ETCD = RUSD = CTL = ""
-
-
-@pytest.fixture(autouse=True)
-def programs(monkeypatch, etcd, program, ctl):
-    for name, path in (("ETCD", etcd), ("RUSD", program), ("CTL", ctl)):
-        monkeypatch.setitem(globals(), name, path)
-
-
-def as_etcd(*nodes: Node) -> None:
-    for node in nodes:
-        node.program, node.environment = ETCD, {}
-
-
-def as_rusd(*nodes: Node, **environment: str) -> None:
-    for node in nodes:
-        node.program, node.environment = RUSD, TAKE | environment
-
-
-def kill(*nodes: Node, number: int = signal.SIGKILL) -> None:
-    """Node.stop() waits only for children.  The takeover process is a grandchild, and holds the locks on etcd's files."""
-    for node in nodes:
-        grandchildren = [pid for child in children_of(node.pid) for pid in children_of(child)]
-        node.stop(number)
-        wait_until(lambda pids=grandchildren: not any(map(alive, pids)), "the takeover's processes end")
-        # So does a probe that it has just forked.
-        wait_until(lambda node=node: not is_locked(node.data + "/member/snap/db"), "etcd's database is unlocked")
-
-
-def is_locked(path: str) -> bool:
-    """/proc/locks names a file by device and inode."""
-    if not os.path.exists(path):
-        return False
-    found = os.stat(path)
-    with open("/proc/locks") as locks:
-        return any(" %02x:%02x:%d " % (os.major(found.st_dev), os.minor(found.st_dev), found.st_ino) in line for line in locks)
-
-
-def files(*directories: str) -> dict[str, object]:
-    """A rename keeps what this returns for a file, and a write changes it."""
-    found: dict[str, object] = {}
-    for directory in directories:
-        for top, _, names in os.walk(directory):
-            found[top] = "directory"
-            for path in (os.path.join(top, name) for name in names):
-                about = os.lstat(path)
-                found[path] = (about.st_ino, about.st_size, about.st_mtime_ns)
-    return found
-
-
-def same_files(before: dict[str, object], *directories: str) -> None:
-    now = files(*directories)
-    check(now == before, "these files differ: %s" % sorted(path for path in now.keys() | before.keys() if now.get(path) != before.get(path)))
-
-
-def fails(node: Node, text: str) -> None:
-    """Starts the node, which must exit with an error that has this text."""
-    begin = len(node.log())
-    node.launch()
-    status = node.wait()
-    lines = node.log()[begin:]
-    check(status > 0 and any(text in line for line in lines), "status %d, and no %r in %s" % (status, text, lines[-4:]))
 
 
 def etcd_is_fenced(node: Node, *flags: str) -> None:
-    done = content.run(ETCD, *node.argv()[1:], *flags)
+    done = content.run(takeovers.ETCD, *node.argv()[1:], *flags)
     check(done.returncode > 0 and FENCE in done.stderr, "etcd exits with %d: %s" % (done.returncode, done.stderr[-600:]))
-
-
-def undo(node: Node, *options: str) -> None:
-    content.told(CTL, "undo-takeover", "--data-dir", node.data, *options)
 
 
 def undo_refuses(node: Node, text: str, *options: str) -> None:
     before = files(node.data)
-    done = content.run(CTL, "undo-takeover", "--data-dir", node.data, *options)
+    done = content.run(takeovers.CTL, "undo-takeover", "--data-dir", node.data, *options)
     check(done.returncode == 1 and text in done.stderr, "status %d: %s" % (done.returncode, done.stderr))
     if node.process.poll() is not None:
         same_files(before, node.data)
 
 
-@contextlib.contextmanager
-def connect(node: Node) -> Iterator[Client]:
-    with contextlib.closing(Client(node.endpoint)) as client:
-        yield client
-
-
-def put(node: Node, *keys: bytes) -> None:
-    with connect(node) as client:
-        for key in keys:
-            wait_until(lambda key=key: error_of(client.put, key, b"v") is None, "a put succeeds")
-
-
-def keys(node: Node, **fields: bool) -> set[bytes]:
-    def read() -> Any:
-        with contextlib.suppress(client.grpc.RpcError):
-            return client.range(b"\0", b"\0", **fields)
-        return None
-    with connect(node) as client:
-        return {pair.key for pair in wait_until(read, "a read succeeds").kvs}
-
-
 def status(node: Node, *login: str) -> dict:
-    return json.loads(content.told(CTL, "--endpoints", node.endpoint, *login, "endpoint", "status", "-w", "json"))[0]["Status"]
-
-
-def members(node: Node) -> list[tuple]:
-    with connect(node) as client:
-        client.members()
-        return sorted((m.ID, m.name, list(m.peerURLs), list(m.clientURLs), m.isLearner)
-                      for m in client.call("Cluster/MemberList", client.message("MemberListRequest")).members)
+    return json.loads(content.told(takeovers.CTL, "--endpoints", node.endpoint, *login, "endpoint", "status", "-w", "json"))[0]["Status"]
 
 
 def etcd_restore(snapshot: str, node: Node) -> None:
     """etcd's own restore, with the node's flags.  Before 3.5 it is a command of etcdctl."""
-    beside = [os.path.join(os.path.dirname(ETCD), name) for name in ("etcdutl", "etcdctl")]
+    beside = [os.path.join(os.path.dirname(takeovers.ETCD), name) for name in ("etcdutl", "etcdctl")]
     words = node.argv()
     flags = [word for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls") if flag in words
              for word in (flag, words[words.index(flag) + 1])]
@@ -169,39 +73,23 @@ def refuses(text: str, *words: str) -> None:
 
 
 def import_words(node: Node) -> list[str]:
-    return [CTL, "import", "--from-data-dir", node.data, "--data-dir", node.directory + "/imported"]
-
-
-def set_alarm(node: Node, member_id: int, is_active: bool) -> None:
-    with connect(node) as client:
-        client.call("Maintenance/Alarm", client.message("AlarmRequest", action=1 if is_active else 2, memberID=member_id, alarm=2))
-
-
-@contextlib.contextmanager
-def rotten(node: Node, old: bytes, new: bytes) -> Iterator[None]:
-    """Replaces bytes in etcd's database, which has no checksums, until the end of the with statement."""
-    with open(node.data + "/member/snap/db", "r+b", buffering=0) as file:
-        data = file.read()
-        check(old in data, "the database has %r" % old)
-        os.pwrite(file.fileno(), data.replace(old, new), 0)
-        yield
-        os.pwrite(file.fileno(), data, 0)
+    return [takeovers.CTL, "import", "--from-data-dir", node.data, "--data-dir", node.directory + "/imported"]
 
 
 # ---- one member ----
 
 def test_there_and_back() -> None:
     """One member: everything is kept, etcd is fenced, and undo restores its files."""
-    with Node(ETCD, ["--snapshot-count=20", "--bcrypt-cost=4"]) as node:
-        content.fill(CTL, node)
-        content.change(CTL, node)
+    with Node(takeovers.ETCD, ["--snapshot-count=20", "--bcrypt-cost=4"]) as node:
+        content.fill(takeovers.CTL, node)
+        content.change(takeovers.CTL, node)
         old = status(node, *content.ROOT)
         kill(node)
         # etcd forgets the hashes of past compactions when it restarts, so a restarted copy says what to expect.
-        with Node(ETCD, node.flags, start=False) as copy:
+        with Node(takeovers.ETCD, node.flags, start=False) as copy:
             content.told("cp", "-a", "--sparse=always", node.data, copy.data)
             copy.start()
-            expected = list(content.questions(CTL, copy))
+            expected = list(content.questions(takeovers.CTL, copy))
         before = files(node.data)
         as_rusd(node, RUSD_TAKE_OVER_ETCD="false")
         fails(node, "--take-over-etcd")
@@ -209,11 +97,11 @@ def test_there_and_back() -> None:
 
         as_rusd(node)
         node.start()
-        content.compare(list(content.questions(CTL, node)), expected)
+        content.compare(list(content.questions(takeovers.CTL, node)), expected)
         new = status(node, *content.ROOT)
         check(all(new["header"][name] == old["header"][name] for name in ("cluster_id", "member_id", "revision")), "%s, then %s" % (old, new))
         check(new["raftTerm"] > old["raftTerm"] and new["raftIndex"] > old["raftIndex"], "%s, then %s" % (old, new))
-        root = (CTL, "--endpoints", node.endpoint, *content.ROOT)
+        root = (takeovers.CTL, "--endpoints", node.endpoint, *content.ROOT)
         content.told(*root, "alarm", "disarm")
         content.told(*root, "put", "new", "by rusd")
         undo_refuses(node, "is in use")
@@ -238,7 +126,7 @@ def test_there_and_back() -> None:
 @contextlib.contextmanager
 def stopped_etcd(has_wal_dir: bool = False) -> Iterator[Node]:
     """A killed etcd with the keys k0 to k7 and a snapshot file."""
-    with Node(ETCD, ["--snapshot-count=5"], start=False) as node:
+    with Node(takeovers.ETCD, ["--snapshot-count=5"], start=False) as node:
         node.flags += ["--wal-dir", os.path.join(node.directory, "wal")] if has_wal_dir else []
         node.start()
         put(node, *(b"k%d" % i for i in range(8)))
@@ -250,7 +138,7 @@ def stopped_etcd(has_wal_dir: bool = False) -> Iterator[Node]:
 @pytest.mark.parametrize("snapshot_count", [100000, 5], ids=["in-wal", "in-snapshot"])
 def test_v2_keys(snapshot_count: int) -> None:
     """They are refused until they are deleted or given up."""
-    if not re.search(r"Version: 3\.[45]\.", content.told(ETCD, "--version")):
+    if not re.search(r"Version: 3\.[45]\.", content.told(takeovers.ETCD, "--version")):
         pytest.skip("this etcd has no v2 API")
 
     def v2(method: str, path: str) -> None:
@@ -267,7 +155,7 @@ def test_v2_keys(snapshot_count: int) -> None:
         same_files(before, node.data)
         return re.search(r"add (--v2-deprecation=[\w-]+)", "".join(node.log()))[1]
 
-    with Node(ETCD, ["--enable-v2", "--snapshot-count=%d" % snapshot_count]) as node:
+    with Node(takeovers.ETCD, ["--enable-v2", "--snapshot-count=%d" % snapshot_count]) as node:
         v2("PUT", "/service/leader?value=one")
         put(node, *(b"k%d" % i for i in range(8)))
         if snapshot_count == 5:
@@ -371,7 +259,7 @@ def test_undone_at_each_step(has_wal_dir: bool) -> None:
         def undo_is_killed(injection: str) -> bool:
             node.start()
             kill(node)
-            done = subprocess.run([RUSD + "ctl", "undo-takeover", "--data-dir", node.data, "--discard-writes"],
+            done = subprocess.run([takeovers.RUSD + "ctl", "undo-takeover", "--data-dir", node.data, "--discard-writes"],
                                   env=content.ENVIRONMENT | {"RUSD_INJECT": injection}, capture_output=True, check=False)
             check(done.returncode in (0, -signal.SIGKILL), "undo-takeover: %r" % done.stderr)
             return done.returncode != 0
@@ -433,7 +321,7 @@ def test_bad_directories() -> None:
 
         as_etcd(node)
         node.start()
-        with Node(RUSD, environment=TAKE, start=False) as second:
+        with Node(takeovers.RUSD, environment=TAKE, start=False) as second:
             second.data = node.data
             fails(second, "etcd is running")
         check(len(keys(node)) == 8, "etcd still has its keys")
@@ -441,7 +329,7 @@ def test_bad_directories() -> None:
 
 def test_unflushed_database() -> None:
     """A WAL counts with its own unflushed database, and not with another."""
-    with Node(ETCD, ["--backend-batch-interval=1h"]) as node, Node(ETCD) as other:
+    with Node(takeovers.ETCD, ["--backend-batch-interval=1h"]) as node, Node(takeovers.ETCD) as other:
         # The longer WAL reaches the other database's last entry.
         put(node, *[b"k"] * 5)
         put(other, b"other")
@@ -457,7 +345,7 @@ def test_unflushed_database() -> None:
 @pytest.mark.smoke
 def test_torn_snapshot_file() -> None:
     """A snapshot file that a kill has torn is skipped."""
-    with Node(ETCD) as node:
+    with Node(takeovers.ETCD) as node:
         put(node, b"k")
         node.stop()
         for index, text in ((2, ""), (3, "torn")):
@@ -493,7 +381,7 @@ def test_without_old_files() -> None:
         shutil.rmtree(node.data + "/member/snap/etcd.old")
         node.start()
         check(len(keys(node)) == 8 and not os.path.exists(node.data + "/member/wal.old"), "the WAL has moved")
-    with Node(RUSD, ["--allow-bootstrap=true"], environment=TAKE) as node:
+    with Node(takeovers.RUSD, ["--allow-bootstrap=true"], environment=TAKE) as node:
         put(node, b"k")
         node.stop()
         undo_refuses(node, "no takeover to undo", "--discard-writes")
@@ -505,7 +393,7 @@ def test_failed_locks() -> None:
     with stopped_etcd() as node:
         before = files(node.data)
         refuses("may still be running", *no_locks, *import_words(node))
-        refuses("may still be running", *no_locks, RUSD, *node.argv()[1:], "--take-over-etcd")
+        refuses("may still be running", *no_locks, takeovers.RUSD, *node.argv()[1:], "--take-over-etcd")
         # While etcd replaces its database, it has only its locks on the WAL.
         with open(glob.glob(node.data + "/member/wal/*.wal")[0], "r+b") as segment:
             fcntl.lockf(segment, fcntl.LOCK_EX)
@@ -515,12 +403,12 @@ def test_failed_locks() -> None:
         as_rusd(node)
         node.start()
         put(node, b"new")
-        undoing = [CTL, "undo-takeover", "--data-dir", node.data, "--discard-writes"]
+        undoing = [takeovers.CTL, "undo-takeover", "--data-dir", node.data, "--discard-writes"]
         refuses("may still be running", *no_locks, *undoing)
-        refuses("may still be running", *no_locks, CTL, "verify", "--data-dir", node.data)
+        refuses("may still be running", *no_locks, takeovers.CTL, "verify", "--data-dir", node.data)
         refuses("rusd is running", *shared_locks, *undoing)
         node.stop()
-        refuses("may still be running", *no_locks, CTL, "force-new-cluster", "--data-dir", node.data)
+        refuses("may still be running", *no_locks, takeovers.CTL, "force-new-cluster", "--data-dir", node.data)
         check(not os.path.exists(node.data + "/member/force-new-cluster"), "no force request is left")
         os.remove(node.data + "/member/RUSD_VERSION")
         undo_refuses(node, "--discard-writes")
@@ -540,7 +428,7 @@ def test_unreadable_directory() -> None:
 
 def test_same_checks_for_import() -> None:
     """An import makes the same checks, and ignores a rejected member."""
-    with Node(ETCD, ["--backend-batch-interval=1h"]) as node:
+    with Node(takeovers.ETCD, ["--backend-batch-interval=1h"]) as node:
         def both_refuse(text: str) -> None:
             refuses(text, *import_words(node))
             as_rusd(node)
@@ -554,13 +442,13 @@ def test_same_checks_for_import() -> None:
         kill(node)
         both_refuse("CORRUPT alarm")
         node.launch()
-        wait_until(lambda: content.run(CTL, "--endpoints", node.endpoint, "alarm", "list").returncode == 0, "etcd runs")
+        wait_until(lambda: content.run(takeovers.CTL, "--endpoints", node.endpoint, "alarm", "list").returncode == 0, "etcd runs")
         node.stop()
         both_refuse("CORRUPT alarm")
-        content.told(CTL, "hashkv", "--data-dir", node.data)
+        content.told(takeovers.CTL, "hashkv", "--data-dir", node.data)
         with rotten(node, b"clusterVersion3.", b"clusterVersion4."):
             both_refuse("only 3.4 to 3.7")
-            refuses("only 3.4 to 3.7", CTL, "snapshot", "restore", node.data + "/member/snap/db", "--skip-hash-check", "--data-dir", node.directory + "/new")
+            refuses("only 3.4 to 3.7", takeovers.CTL, "snapshot", "restore", node.data + "/member/snap/db", "--skip-hash-check", "--data-dir", node.directory + "/new")
 
         node.launch()
         wait_until(lambda: error_of(set_alarm, node, own, False) is None, "the alarm is disarmed")
@@ -571,7 +459,7 @@ def test_same_checks_for_import() -> None:
         put(node, b"last")
         kill(node)
         content.told(*import_words(node))
-        with Node(RUSD, start=False) as imported:
+        with Node(takeovers.RUSD, start=False) as imported:
             imported.data = node.directory + "/imported"
             imported.start()
             check(keys(imported) == {b"k", b"last"}, "the import has the last put")
@@ -581,17 +469,17 @@ def test_same_checks_for_import() -> None:
 
 def test_restored_directories() -> None:
     """The restored database still lists the old member, and the way back that keeps writes is the same restore."""
-    with Node(ETCD) as old, Node(RUSD, environment=TAKE, start=False) as one, Cluster(RUSD, 3) as cluster:
+    with Node(takeovers.ETCD) as old, Node(takeovers.RUSD, environment=TAKE, start=False) as one, Cluster(takeovers.RUSD, 3) as cluster:
         first, second, third = (old.directory + "/%d.db" % i for i in range(3))
         put(old, b"a")
-        content.told(CTL, "--endpoints", old.endpoint, "snapshot", "save", first)
+        content.told(takeovers.CTL, "--endpoints", old.endpoint, "snapshot", "save", first)
         kill(old)
         etcd_restore(first, one)
         one.start()
         check(keys(one) == {b"a"} and len(members(one)) == 1, "one member has the snapshot's keys")
         check(last_skip(one)[0] == 2, "it has skipped from the snapshot's revision")
         put(one, b"b")
-        content.told(CTL, "--endpoints", one.endpoint, "snapshot", "save", second)
+        content.told(takeovers.CTL, "--endpoints", one.endpoint, "snapshot", "save", second)
         kill(one)
 
         a, b, c = cluster.members.values()
@@ -608,7 +496,7 @@ def test_restored_directories() -> None:
         check(all(keys(member) == {b"a", b"b"} for member in (a, b, c)), "all members have the snapshot's keys")
         check(last_skip(one)[1] < status(a)["header"]["revision"] - 1, "they have skipped again")
         put(a, b"c")
-        content.told(CTL, "--endpoints", a.endpoint, "snapshot", "save", third)
+        content.told(takeovers.CTL, "--endpoints", a.endpoint, "snapshot", "save", third)
         kill(a, b, c)
 
         shutil.rmtree(old.data)
@@ -617,86 +505,13 @@ def test_restored_directories() -> None:
         check(keys(old) == {b"a", b"b", b"c"}, "etcd has rusd's writes")
 
 
-def waits(member: Member, text: str) -> None:
-    member.tells(text, "%s waits: %s" % (member.name, text))
-    check(member.get("/livez")[0] == 200 and member.get("/readyz")[0] == 503, "%s is live, but not ready" % member.name)
-
-
 def test_swapped_under_load() -> None:
-    """A cluster with TLS and a learner is swapped under load."""
-    with tempfile.TemporaryDirectory() as directory:
-        authority = Authority(directory, "peers")
-        cert, key = authority.issue("peer", ip="127.0.0.1")
-        flags = ["--snapshot-count=50", "--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-client-cert-auth"]
-        # etcd replaces a killed leader only after an election timeout.
-        with Cluster(ETCD, 4, flags=flags, scheme="https", election_ms=ELECTION_MS) as cluster:
-            swap_members(cluster)
-
-
-def swap_members(cluster: Cluster) -> None:
-    a, b, c, learner = cluster.members.values()
-    cluster.start_with_learners(1)
-    # etcd logs these changes, and rejects them when it applies them.
-    with connect(a) as client:
-        for port, text in ((1, "too many learner"), (b.routed, "already exists")):
-            request = client.message("MemberAddRequest", peerURLs=["https://127.0.0.1:%d" % port], isLearner=True)
-            wait_until(lambda request=request, text=text: text in str(error_of(client.call, "Cluster/MemberAdd", request)), "etcd says " + text)
-    expected = members(a)
-    for member in cluster.members.values():
-        put(b, member.name.encode())
-        wait_until(lambda member=member: member.name.encode() in keys(member, serializable=True), "%s is up to date" % member.name)
-    cluster.lead(c.name)
-
-    # Until the last member is swapped, nothing changes, and etcd can return.
-    kill(a)
-    before = files(a.data)
-    as_rusd(a)
-    a.launch()
-    waits(a, "waits for member")
-    kill(a, number=signal.SIGTERM)
-    same_files(before, a.data)
-    as_etcd(a)
-    a.start()
-
-    acknowledged: list[bytes] = []
-    stop = threading.Event()
-
-    def write() -> None:
-        numbers = itertools.count()
-        # A channel that has failed takes seconds to reconnect, so each error gets a new one.
-        while not stop.wait(0.05):
-            with connect(c) as client:
-                while not stop.is_set() and error_of(client.put, key := b"w%d" % next(numbers), b"v", 10) is None:
-                    acknowledged.append(key)
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        for member in (a, learner, b, c):
-            if member is not c:
-                goal = len(acknowledged) + 20
-                wait_until(lambda goal=goal: len(acknowledged) >= goal, "etcd acknowledges writes")
-            kill(member)
-            as_rusd(member)
-            member.launch()
-        goal = len(acknowledged) + 5
-        wait_until(lambda: len(acknowledged) >= goal, "rusd acknowledges writes", 2 * PATIENCE)
-    finally:
-        stop.set()
-        writer.join()
-    # A quorum suffices for the writes, so one voter and the learner may still be starting.
-    for member in (a, b, c, learner):
-        member.wait_ready()
-    check(members(b) == expected, "the members are %s instead of %s" % (members(b), expected))
-    for member in (a, b, c, learner):
-        wait_until(lambda member=member: keys(member, serializable=True) >= set(acknowledged), "%s has all acknowledged writes" % member.name)
-    with connect(a) as client:
-        change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=next(m[0] for m in expected if m[4])))
-    cluster.hashes_agree()
+    takeover_scenarios.check_swapped_under_load()
 
 
 def test_changed_members() -> None:
     """A cluster keeps a promotion and changed URLs."""
-    with Cluster(ETCD, 2) as cluster:
+    with Cluster(takeovers.ETCD, 2) as cluster:
         a, b = cluster.members.values()
         cluster.start_with_learners(1)
         with connect(a) as client:
@@ -717,33 +532,6 @@ def test_changed_members() -> None:
             check("took over" in log.read(), "the server log has the takeover")
 
 
-@contextlib.contextmanager
-def stopped_cluster() -> Iterator[tuple[Cluster, Member, Member, Member]]:
-    """Three killed etcd members.  The first lacks the key "acknowledged", and only the last has "uncommitted" in its WAL."""
-    with Cluster(ETCD, 3, election_ms=ELECTION_MS) as cluster:
-        a, b, c = cluster.members.values()
-        cluster.start()
-        members(a)
-        put(a, b"first")
-        # A slow election would depose the leader before it has logged the last entry.
-        for number in itertools.count():
-            cluster.lead(c.name)
-            kill(a)
-            put(c, b"acknowledged")
-            with connect(c) as client:
-                wait_until(lambda: error_of(client.range, b"first") is None, "a read succeeds")
-                kill(b)
-                error_of(client.put, b"uncommitted", b"v", 1)
-            kill(c)
-            with open(glob.glob(c.data + "/member/wal/*.wal")[0], "rb") as wal:
-                if b"uncommitted" in wal.read(1 << 20):
-                    break
-            check(number < 10, "the leader logs an entry without a quorum")
-            cluster.start()
-        as_rusd(a, b, c)
-        yield cluster, a, b, c
-
-
 def test_manual(etcdctl: str, tmp_path) -> None:
     """The commands of doc/migration.md#taking-over-from-etcd, and the rollback."""
     with open(os.path.join(TOP, "doc", "migration.md")) as page:
@@ -753,12 +541,12 @@ def test_manual(etcdctl: str, tmp_path) -> None:
     check(stop == ["systemctl", "stop", "etcd"] and start[:2] == ["rusd", "$FLAGS"], "the page replaces etcd with %s" % on_each)
 
     def run(block: list[list[str]], member: Member) -> str:
-        ours = {"etcdctl": [etcdctl], "rusdctl": [CTL], "rusd": [RUSD], "$FLAGS": member.argv()[1:], "/var/lib/etcd": [member.data],
+        ours = {"etcdctl": [etcdctl], "rusdctl": [takeovers.CTL], "rusd": [takeovers.RUSD], "$FLAGS": member.argv()[1:], "/var/lib/etcd": [member.data],
                 "/var/backups/etcd.db": [str(tmp_path / "etcd.db")], "ETCDCTL_ENDPOINTS=http://node1:2379": ["ETCDCTL_ENDPOINTS=" + member.endpoint]}
         exported = "ETCDCTL_ENDPOINTS=" + ",".join(one.endpoint for one in everyone)
         return "".join(content.told("env", exported, *(part for word in words for part in ours.get(word, [word]))) for words in block)
 
-    with Cluster(ETCD, 3, election_ms=ELECTION_MS) as cluster:
+    with Cluster(takeovers.ETCD, 3, election_ms=ELECTION_MS) as cluster:
         everyone = list(cluster.members.values())
         first, flags = everyone[0], everyone[0].flags
         cluster.start()
@@ -767,7 +555,7 @@ def test_manual(etcdctl: str, tmp_path) -> None:
         check("the configuration is valid" in run(before, first), "the flags are checked while etcd runs")
         for member in everyone:
             kill(member, number=signal.SIGTERM)
-            member.program, member.flags = RUSD, flags + start[2:]
+            member.program, member.flags = takeovers.RUSD, flags + start[2:]
             member.launch()
         wait_until(lambda: all(member.healthy() for member in everyone), "all members serve")
         wait_until(lambda: run(after, first).count(" ok |") == 3, "all members are ok")
@@ -777,7 +565,7 @@ def test_manual(etcdctl: str, tmp_path) -> None:
         kill(*everyone, number=signal.SIGTERM)
         for member in everyone:
             run(rollback, member)
-            member.program, member.flags = ETCD, flags
+            member.program, member.flags = takeovers.ETCD, flags
         cluster.start()
         check(keys(first) == {b"etcd"}, "the rollback discards rusd's key")
 
@@ -841,119 +629,15 @@ def test_etcd_runs_after_the_decision() -> None:
 
 
 def test_with_automatic_membership() -> None:
-    """A cluster with --initial-cluster-state=auto never starts empty, and replaces members afterwards."""
-    with stopped_cluster() as (cluster, a, b, c):
-        for member in (a, b, c):
-            member.flags += ["--initial-cluster-state=auto"]
-        # The seed has lost its volume, and must not take the others for empty.
-        os.rename(a.data, a.data + ".lost")
-        for member in (a, b, c):
-            member.launch()
-        waits(b, "it has no data")
-        waits(a, "has etcd's data, but this one is empty")
-        kill(a)
-        shutil.rmtree(a.data)
-        os.rename(a.data + ".lost", a.data)
-        cluster.start([a])
-        old = members(a)
-        wait_until(lambda: a.name in content.run(CTL, "--endpoints", c.endpoint, "member", "declare").stdout, "the leader declares the members")
-
-        # One member is replaced on its volume, next to etcd.old, and another after losing it.
-        for member, loses_volume in ((a, False), (b, True)):
-            old_id = next(m[0] for m in old if m[1] == member.name)
-            if loses_volume:
-                kill(member)
-                shutil.rmtree(member.data)
-                member.launch()
-            else:
-                with connect(c) as client:
-                    change_members(client, "MemberRemove", client.message("MemberRemoveRequest", ID=old_id))
-            wait_until(lambda member=member, old_id=old_id: any(m[1] == member.name and m[0] != old_id and not m[4] for m in members(c)),
-                       "%s is a voter again" % member.name, 2 * PATIENCE)
-        kill(a)
-        a.start()
-        check(all(keys(member) == {b"first", b"acknowledged", b"uncommitted"} for member in (a, b)), "the new members have the keys")
+    takeover_scenarios.check_with_automatic_membership()
 
 
 def test_empty_member() -> None:
-    """An empty member does not bootstrap next to etcd's data."""
-    with Cluster(ETCD, 2) as cluster:
-        empty, other = cluster.members.values()
-        cluster.start()
-        kill(empty)
-        shutil.rmtree(empty.data)
-        as_rusd(empty)
-        fails(empty, "has etcd's data, but this one is empty")
-        kill(other)
-        as_rusd(other)
-        other.launch()
-        waits(other, "waits for member")
-        fails(empty, "has etcd's data, but this one is empty")
+    takeover_scenarios.check_empty_member()
 
 
 def test_corrupt_members() -> None:
-    """A corrupt member is never copied over intact ones."""
-    with Cluster(ETCD, 3, flags=["--bcrypt-cost=4"]) as cluster:
-        everyone = lagging, other, winner = tuple(cluster.members.values())
-        cluster.start()
-        ids = {m[1]: m[0] for m in members(winner)}
-        cluster.lead(winner.name)
-        for words in (["put", "k", "superseded"], ["put", "gone", "v"], ["del", "gone"], ["put", "k", "amount=1000"], ["role", "add", "r"],
-                      ["role", "grant-permission", "r", "read", "permitted"], ["user", "add", "u:password"], ["put", "last", "v"]):
-            content.told(CTL, "--endpoints", winner.endpoint, *words)
-        keys(lagging)
-        lagging.stop()
-        # The first member neither compacts nor gets the later writes.
-        with connect(winner) as client:
-            client.call("KV/Compact", client.message("CompactionRequest", revision=5, physical=True))
-            client.call("Lease/LeaseGrant", client.message("LeaseGrantRequest", ID=int.from_bytes(b"lease-id", "big"), TTL=1000))
-            client.put(b"late", b"amount=2000")
-        keys(other)
-        other.stop()
-        winner.stop()
-        if newest(other, winner, ids) is other:
-            other, winner = winner, other
-        as_rusd(*everyone)
-
-        for old, new, text, intact in [(b"amount=1000", b"amount=9000", "different keys", (lagging, other)),
-                                       (b"amount=2000", b"amount=9000", "different keys", (other,)),
-                                       (b"permitted", b"permittee", "different users or roles", (lagging, other)),
-                                       (b"lease-id", b"lease-ie", "different leases", (other,))]:
-            with rotten(winner, old, new):
-                before = files(*(member.data for member in everyone))
-                for member in everyone:
-                    os.truncate(member.logfile, 0)
-                    member.launch()
-                listed = ",".join("%x" % number for number in sorted(ids[member.name] for member in intact))
-                for member in everyone:
-                    waits(member, text)
-                    waits(member, "another on %s (" % listed)
-                kill(*everyone)
-                same_files(before, *(member.data for member in everyone))
-
-        with rotten(other, b"amount=1000", b"amount=9000"):
-            cluster.start()
-            check(winner.logged("the majority's version is used"), "the winner names the corrupt member")
-            with connect(other) as client:
-                check(client.range(b"k").kvs[0].value == b"amount=1000", "the corrupt member has the majority's value")
-            kill(*everyone)
-            for member in everyone:
-                undo(member, "--discard-writes")
-
-        as_etcd(*everyone)
-        cluster.start()
-        set_alarm(winner, 0, True)
-        kill(*everyone)
-        as_rusd(*everyone)
-        for member in everyone:
-            member.launch()
-        waits(winner, "CORRUPT alarm")
-
-
-def newest(first: Member, second: Member, ids: dict[str, int]) -> Member:
-    def rank(member: Member) -> tuple[int, int]:
-        return json.loads(content.told(CTL, "inspect", "--data-dir", member.data, "-w", "json"))["lastIndex"], -ids[member.name]
-    return max(first, second, key=rank)
+    takeover_scenarios.check_corrupt_members()
 
 
 def probed_state(member: Member) -> str:

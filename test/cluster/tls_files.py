@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from certs import Authority, openssl
+from handshakes import has_any, refusal, replace, serial_of, serial_shown
 from node import DEDICATED, PATIENCE, Node, Tls, free_ports, wait_until
-from tls import has_any, refusal, replace, serial_of, serial_shown
 
 pytestmark = pytest.mark.smoke
 

@@ -4,130 +4,21 @@ test/cluster/transfer.py
 """
 from __future__ import annotations
 
-import json
 import os
-import random
 import signal
 import socket
 import struct
-from typing import Any
 
 import pytest
 
 from cluster import Cluster, Member
-from node import Client, Failure, Node, alive, check, children_of, defined, error_of, standing_still, title_of, wait_until
+from node import Client, Failure, Node, alive, check, children_of, defined, standing_still, title_of, wait_until
+from peerlinks import BROKEN_AT, FLAGS, VALUE, VALUES, Lagging, compact, lines, put, received
 from proctypes import check_row
-
-# Little of the log is kept, the buffers are smaller than the data, and a transfer is slowed down so that it goes on for some seconds when BROKEN_AT is reached.
-FLAGS = ["--log-level=info", "--snapshot-catchup-entries=0", "--wal-segment-size=1MiB", "--max-request-bytes=100000", "--checkpoint-interval=1s", "--wal-keep-size=0",
-         "--shared-buffers=8MiB", "--snapshot-transfer-rate=1536KiB"]
-VALUE, VALUES = 60000, 150      # bytes that do not compress: 9 MB
-PAGE = 8192
 
 pytestmark = [pytest.mark.slow, pytest.mark.pooled, pytest.mark.cluster(flags=FLAGS)]
 
 PROTOCOL, LEVEL = defined("PEER_PROTOCOL", "replication/consensus/peerframe.h"), defined("RUSD_LEVEL", "base/format/entry.h")
-BROKEN_AT = 2 << 20             # bytes of a transfer
-
-
-def lines(member: Member, message: str) -> list[dict[str, Any]]:
-    """Returns the lines of a member's log with that message, as dicts."""
-    return [json.loads(line) for line in member.log() if line.startswith("{") and json.loads(line).get("msg") == message]
-
-
-def put(client: Client, key: bytes, value: bytes) -> int:
-    """Puts a key, if need be through a new leader.  Returns its revision."""
-    import grpc
-
-    def tried() -> int | None:
-        try:
-            return client.put(key, value, timeout=5).header.revision
-        except grpc.RpcError:
-            return None
-    return wait_until(tried, "a write succeeds")
-
-
-def compact(client: Client) -> None:
-    """Compacts all history.  At the compacted revision itself HashKV would tell the hash of the compaction before, so one more write follows."""
-    def compacted() -> bool:
-        revision = put(client, b"last", b"")        # a new one each time: an attempt that timed out may have compacted the previous one
-        return error_of(client.call, "KV/Compact", client.message("CompactionRequest", revision=revision, physical=True)) is None
-    wait_until(compacted, "a compaction")
-    put(client, b"last", b"")
-
-
-def received(member: Member) -> int:
-    """Returns how many bytes of a state lie in incoming/.  The file has its full length from the beginning."""
-    end = got = 0
-    try:
-        with open(os.path.join(member.stored, "incoming", "data"), "rb") as file:
-            while True:
-                begin = os.lseek(file.fileno(), end, os.SEEK_DATA)
-                end = os.lseek(file.fileno(), begin, os.SEEK_HOLE)
-                got += end - begin
-    except OSError:             # there is no file, or no data behind that
-        return got
-
-
-class Lagging:
-    """A follower is stopped until the log lacks entries that it needs.  Then it is started, and receives a part of the state."""
-
-    def __init__(self, cluster: Cluster, seed: int) -> None:
-        self.cluster, chooser = cluster, random.Random(seed)
-        first = cluster.wait_leader()
-        self.member = [m for name, m in cluster.members.items() if name != first][0]
-        self.member.stop()
-        client = Client(cluster.members[first].endpoint)
-        for n in range(VALUES):
-            self.value = chooser.randbytes(VALUE)
-            put(client, b"bulk-%d" % n, self.value)
-        compact(client)
-        client.close()
-        rest = [m for m in cluster.members.values() if m is not self.member]
-        for m in rest:
-            wait_until(lambda m=m: m.metrics()["rusd_wal_segments"] < 8, "old segments of %s are removed" % m.name, every=0.1)
-        self.fetched = len(lines(self.member, "fetched a snapshot from a peer"))
-        self.streams = {m: len(self.sent(m)) for m in rest}
-        self.member.launch()
-        cluster.know()
-        wait_until(lambda: received(self.member) > BROKEN_AT, "some of the state has come", every=0.02)
-        self.none_fetched()
-        # The leader sends the state.  Another member may lead by now.
-        self.sender, self.other = sorted(rest, key=lambda m: not self.streams_of(m))
-
-    @staticmethod
-    def sent(sender: Member) -> list[dict[str, Any]]:
-        return lines(sender, "sending a snapshot to a peer")
-
-    def none_fetched(self) -> None:
-        check(len(lines(self.member, "fetched a snapshot from a peer")) == self.fetched, "the transfer ended before it could be broken off")
-
-    def streams_of(self, sender: Member) -> list[dict[str, Any]]:
-        """Returns the transfers that this member has begun since then."""
-        return self.sent(sender)[self.streams[sender]:]
-
-    def all_streams(self) -> list[dict[str, Any]]:
-        return self.streams_of(self.sender) + self.streams_of(self.other)
-
-    def arrives(self) -> None:
-        member = self.member
-        wait_until(lambda: len(lines(member, "fetched a snapshot from a peer")) > self.fetched, "the state is fetched", every=0.05)
-        member.wait_ready()
-        self.cluster.all_write(b"after")
-        self.cluster.hashes_agree()
-        client = Client(member.endpoint)
-        check(client.range(b"bulk-%d" % (VALUES - 1), serializable=True).kvs[0].value == self.value, "a value is not the one that was written")
-        client.close()
-        for m in self.cluster.members.values():
-            for line in lines(m, "sent a snapshot to a peer"):
-                check(line["bytes-sent"] < line["bytes"] * 1.01, "a state grew: %s" % line)
-
-    def goes_on(self, sender: Member) -> None:
-        """The connection breaks.  The next stream of the same sender leaves out the pages that have arrived."""
-        streams = wait_until(lambda: len(self.streams_of(sender)) > 1 and self.streams_of(sender), "the state is sent again", every=0.05)
-        check(streams[0]["pages-spared"] == 0, "the first stream spares pages")
-        check(streams[1]["pages-spared"] > BROKEN_AT / PAGE / 2, "only %d of %d pages were spared" % (streams[1]["pages-spared"], streams[0]["pages"]))
-        check(streams[1]["pages"] < streams[0]["pages"], "nothing was spared")
 
 
 def processes_of(member: Member, title: str) -> list[int]:

@@ -7,13 +7,11 @@ import signal
 
 import pytest
 
-from adoption import mount
-from auto import lose_volume, waits
-from membersfile import WAIT, FilePods
+from autocluster import WAIT, FilePods, lose_volume, waits
+from buckets import RESTORE, Site, site, top  # noqa: F401
 from node import Client, error_of
-from recovery import RESTORE, Site, site, top  # noqa: F401
 from skips import last_skip
-from takeover import programs, stopped_cluster  # noqa: F401
+from takeovers import mount, programs, stopped_cluster  # noqa: F401
 
 pytestmark = pytest.mark.slow
 

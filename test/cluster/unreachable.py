@@ -19,11 +19,10 @@ from typing import Any, Callable
 
 import pytest
 
-from budgets import told
-from connections import watch
+from commands import told
 from frames import Frames
-from lines import PIECE, call, frames, silence
 from node import PATIENCE, Client, Node, check, wait_until
+from rawclients import PIECE, call, frames, silence, watch
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone]
 

@@ -13,40 +13,21 @@ from pathlib import Path
 
 import pytest
 
+from bad_wal import (FLAGS, NO_LIMIT, SEGMENT, check_refusal, crash, fill_segment, flip, has, locate, lose_tail, overwrite, remove, running, segments,
+                     set_aside, truncate, wait_healed, write, writes_resume, zero_tail)
 from cluster import TIMERS_MS, Cluster, Member
-from disk_full import tmpfs
 from node import PATIENCE, Node, check, standing_still, wait_until
-from wal_corruption import (FLAGS, SEGMENT, check_refusal, crash, fill_segment, flip, has, locate, overwrite,
-                            remove, running, segments, truncate, write, writes_resume, zero_tail)
-from witness import wait_well
+from volumes import tmpfs
+from witnesses import wait_well
 
 pytestmark = [pytest.mark.slow, pytest.mark.inject]
 
-NO_LIMIT = "--repair-count-reset=9999999999"
 REBUILT = "restarting from the checkpoint"
 STEPS = ("before-floor", "after-floor", "after-rebuild", "set-aside", "before-delete")
 
 
-def set_aside(node: Node) -> list[Path]:
-    return list(Path(node.stored, "wal").glob("corrupt.*"))
-
-
 def count(node: Node, text: str) -> int:
     return sum(text in line for line in node.log())
-
-
-def wait_healed(node: Node, name: str) -> None:
-    node.wait_ready()
-    wait_until(lambda: node.get("/readyz")[0] == 200 and not set_aside(node), "the repair ends", every=0.05)
-    check(has(node, name), "an acknowledged write is lost")
-
-
-def lose_tail(leader: Node, node: Node, name: str) -> Path:
-    write(leader, name)
-    path, offset = locate(node, name)
-    crash(node)
-    zero_tail(path, offset)
-    return path
 
 
 def refused(node: Node, text: str) -> str:

@@ -11,44 +11,13 @@ import signal
 
 import pytest
 
-from node import Client, Node, check
+from node import check
 from paste import logged, obey
+from volumes import Mover, files
 
 pytestmark = pytest.mark.slow
 
 MARK = "rusd-moves-its-log"
-
-
-class Mover(Node):
-    """A node that is told where to keep its log, and everything that it has acknowledged."""
-
-    def __init__(self, program: str) -> None:
-        super().__init__(program, start=False)
-        self.written = 0
-
-    def place(self, name: str) -> str:
-        return os.path.join(self.directory, name)
-
-    def works(self, wal_dir: str | None) -> None:
-        """Checks that it has all data, takes one more write, and kills it."""
-        self.flags = ["--wal-dir=" + wal_dir] if wal_dir else []
-        self.start()
-        client = Client(self.endpoint)
-        check(client.range(b"k", b"l").count == self.written, "%d writes are there" % client.range(b"k", b"l").count)
-        client.put(b"k%d" % self.written, b"x" * 1000)
-        client.close()
-        self.written += 1
-        self.stop(signal.SIGKILL)
-
-    def refuses(self, wal_dir: str, word: str) -> None:
-        self.flags = ["--wal-dir=" + wal_dir]
-        self.launch()
-        status = self.wait()
-        check(status == 1 and self.logged(word), "ended with %s: %s" % (status, self.log()[-1:]))
-
-
-def files(path: str) -> list[str]:
-    return sorted(os.listdir(path)) if os.path.isdir(path) else []
 
 
 def test_new_member(program: str) -> None:

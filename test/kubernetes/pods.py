@@ -17,11 +17,11 @@ from pathlib import Path
 from urllib.parse import urlparse
 
 import pytest
-from chart import CERTIFICATES, PASSWORD, render, variables
 
 import alone
 from certs import Authority
 from node import SLOW_DISK, TOP, alive, children_of, wait_until
+from rendering import CERTIFICATES, PASSWORD, render, variables
 
 pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.alone]
 

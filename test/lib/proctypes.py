@@ -5,6 +5,8 @@ test/lib/proctypes.py
 from __future__ import annotations
 
 import contextlib
+import ctypes
+import errno
 import os
 import re
 from pathlib import Path
@@ -15,6 +17,11 @@ CAP_DAC_OVERRIDE = 1 << 1
 ROWS = {title: (set(re.findall(r"[A-Z_]+", keeps)), sandboxes != "0")
         for title, keeps, sandboxes in re.findall(r'^RUSD_PROC\(\w+, "(\w+)", ([^,]+), \w+, ([^,]+), \w+\)$',
                                                   Path(TOP, "src/include/base/ipc/proctypelist.h").read_text(), re.M)}
+
+LIBC = ctypes.CDLL(None, use_errno=True)
+# Determined here, so that a server that wrongly disables a mechanism fails instead of being skipped.
+SUPPORT = {"seccomp": LIBC.prctl(22, 2, None, 0, 0) == -1 and ctypes.get_errno() == errno.EFAULT,
+           "landlock": LIBC.syscall(444, None, None, 1) > 0, "mseal": LIBC.syscall(462, None, None, None) == 0}
 
 
 def kind_of(pid: int) -> str:

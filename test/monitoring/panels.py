@@ -19,9 +19,9 @@ from urllib.parse import urlencode
 
 import pytest
 
-from queries import SOURCES, dashboard
 
 from cluster import Cluster
+from dashboards import SOURCES, dashboard
 from node import PATIENCE, Client, Failure, check, error_of, free_ports, missing, wait_until
 
 pytestmark = pytest.mark.smoke

@@ -5,24 +5,22 @@ test/monitoring/queries.py
 from __future__ import annotations
 
 import functools
-import json
 import os
 import re
 import shutil
 import subprocess
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 import yaml
 
 from cluster import Cluster
+from dashboards import SOURCES, dashboard
 from node import TOP, Client, Failure, check, missing, wait_until
 
 pytestmark = pytest.mark.smoke
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-SOURCES = os.path.join(TOP, "contrib", "monitoring")
 OF_TARGETS = {"job", "instance", "namespace"}        # labels that Prometheus adds
 KEYWORDS = {"and", "or", "unless", "bool", "offset"}
 GROUPS = re.compile(r"\b(?:by|without|on|ignoring|group_left|group_right)\s*\(([^)]*)\)")
@@ -70,11 +68,6 @@ def wrong(query: str, series: Series) -> Iterator[str]:
 def rules() -> list[dict]:
     with open(os.path.join(SOURCES, "alerts.yml")) as f:
         return [rule for group in yaml.safe_load(f)["groups"] for rule in group["rules"]]
-
-
-def dashboard() -> dict[str, Any]:
-    with open(os.path.join(SOURCES, "dashboard.json")) as f:
-        return json.load(f)
 
 
 def queries() -> Iterator[tuple[str, str]]:

@@ -14,7 +14,7 @@ import fuzz
 from node import check, missing
 from plan import Plan
 from tiers import seed_ranges
-from upgrade import LAST, released
+from upgrades import LAST, released
 
 pytestmark = pytest.mark.plain
 

@@ -16,7 +16,12 @@ from typing import Iterable
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from content import ROOT, change, fill, questions, run, told
 from node import Node, free_ports, wait_until
-from snapshots import CHEAP, FORMS, KEPT
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+KEPT = os.path.join(HERE, "snapshots")
+FORMS = ("simple", "json", "fields")
+# Passwords that cost little: each question has to show one.
+CHEAP = ["--bcrypt-cost=4"]
 
 
 def write_lines(name: str, lines: "Iterable[str]") -> None:

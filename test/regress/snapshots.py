@@ -25,16 +25,12 @@ import pytest
 from cluster import STEADY_MS
 from content import ENVIRONMENT, ROOT, compare, questions, run, told
 from node import PATIENCE, Client, Node, check, error_of, free_ports, missing, noise, wait_until
+from record_snapshots import FORMS, KEPT
 from skips import KEEP_REVISION, last_skip
 
 pytestmark = pytest.mark.quick
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-KEPT = os.path.join(HERE, "snapshots")
 VERSIONS = ("etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7")
-FORMS = ("simple", "json", "fields")
-# Passwords that cost little: each question has to show one.
-CHEAP = ["--bcrypt-cost=4"]
 
 
 class Place:

@@ -7,7 +7,6 @@ from __future__ import annotations
 import concurrent.futures
 import os
 import queue
-import re
 import signal
 import subprocess
 import tempfile
@@ -17,6 +16,7 @@ import pytest
 
 from certs import Authority
 from node import PATIENCE, Client, Tls, check, free_ports, wait_until
+from witnesses import WitnessServer
 
 pytestmark = pytest.mark.quick
 
@@ -29,29 +29,6 @@ MEMORY_MAX = 5 * 1024 * 1024
 @pytest.fixture
 def program(build):
     return build + "/rusd_witness"
-
-
-class Witness:
-    """The program, on a directory that lasts longer than it."""
-
-    def __init__(self, program: str, directory: str, *options: str, scheme: str = "http") -> None:
-        self.endpoint = "127.0.0.1:%d" % free_ports(1)[0]
-        self.argv = [program, "--data-dir", directory, "--listen-client-urls=%s://%s" % (scheme, self.endpoint), *options]
-
-    def __enter__(self) -> Witness:
-        self.process = subprocess.Popen(self.argv, stderr=subprocess.PIPE, text=True)
-        check("listening on" in self.process.stderr.readline(), "it says where it listens")
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.process.send_signal(signal.SIGKILL)
-        log = self.process.communicate()[1]
-        check("sandbox denied" not in log, log)
-
-    def memory(self) -> int:
-        """Its own, without the pages of the program."""
-        with open("/proc/%d/status" % self.process.pid) as status:
-            return 1024 * int(re.search(r"RssAnon:\s*(\d+) kB", status.read()).group(1))
 
 
 def key_of(cluster: int) -> bytes:
@@ -77,7 +54,7 @@ def test_one_of_many_wins(program: str) -> None:
     with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory:
         number = 0
         for turn in range(5):
-            with Witness(program, directory) as witness, concurrent.futures.ThreadPoolExecutor(8) as together:
+            with WitnessServer(program, directory) as witness, concurrent.futures.ThreadPoolExecutor(8) as together:
                 clients = [Client(witness.endpoint) for _ in range(8)]
                 texts = [b"turn %d of %d" % (turn, n) for n in range(8)]
                 answers = list(together.map(lambda client, text: replace(client, 7, number, text), clients, texts))
@@ -87,14 +64,14 @@ def test_one_of_many_wins(program: str) -> None:
                     check(answer.succeeded or answer.responses[0].response_range.kvs[0].value == won[0], "who loses is told another record than that of the winner")
                 witness.process.send_signal(signal.SIGKILL)
                 witness.process.wait()
-            with Witness(program, directory) as witness:
+            with WitnessServer(program, directory) as witness:
                 number, text = read(Client(witness.endpoint), 7)
                 check(text == won[0], "a record that was told is lost")
 
 
 def test_it_is_no_store(program: str) -> None:
     """It serves nothing but the requests of members."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, Witness(program, directory) as witness:
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, WitnessServer(program, directory) as witness:
         client = Client(witness.endpoint)
         for method, request in (("KV/Put", client.message("PutRequest", key=key_of(7), value=b"x")),
                                 ("KV/Range", client.message("RangeRequest", key=b"a")),
@@ -110,7 +87,7 @@ def test_it_is_no_store(program: str) -> None:
 
 def test_it_stays_small(program: str) -> None:
     """1,000 clusters, and more members than it has places for."""
-    with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, Witness(program, directory) as witness:
+    with tempfile.TemporaryDirectory(prefix="rusd-test.") as directory, WitnessServer(program, directory) as witness:
         clients = [Client(witness.endpoint) for _ in range(CLIENTS_MAX + 8)]
         for cluster in range(CLUSTERS):
             folder = os.path.join(directory, "%x-77" % cluster)
@@ -139,13 +116,13 @@ def test_many_vote_at_once(program: str) -> None:
                         check(error.code() == client.grpc.StatusCode.UNAVAILABLE, "a vote fails: %s" % error)
             finally:
                 clients.put(client)
-        with Witness(program, directory) as witness, concurrent.futures.ThreadPoolExecutor(CLIENTS_MAX) as together:
+        with WitnessServer(program, directory) as witness, concurrent.futures.ThreadPoolExecutor(CLIENTS_MAX) as together:
             for _ in range(CLIENTS_MAX):
                 clients.put(Client(witness.endpoint))
             answers = list(together.map(gets_vote, [n // 2 for n in range(2 * VOTING)], [1, 2] * VOTING))
             check(witness.memory() < MEMORY_MAX or "-asan" in program, "it takes %d bytes" % witness.memory())
             print("# %d bytes of memory" % witness.memory())
-        with Witness(program, directory) as witness:
+        with WitnessServer(program, directory) as witness:
             client = Client(witness.endpoint)
             for cluster in range(VOTING):
                 won = [member for member in (1, 2) if answers[2 * cluster + member - 1]]
@@ -159,8 +136,8 @@ def test_members_show_certificates(program: str) -> None:
         authority, other = Authority(directory, "authority"), Authority(directory, "other")
         member, stranger = authority.issue("member"), other.issue("stranger")
         cert, key = authority.issue("witness", ip="127.0.0.1")
-        with Witness(program, os.path.join(directory, "data"), "--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth",
-                     scheme="https") as witness:
+        with WitnessServer(program, os.path.join(directory, "data"), "--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth",
+                           scheme="https") as witness:
             check(read(Client(witness.endpoint, Tls(authority.cert, *member)), 7) == (0, b""), "a member is answered")
             for shown in (stranger, (None, None)):
                 client = Client(witness.endpoint, Tls(authority.cert, *shown))

@@ -12,10 +12,10 @@ import pytest
 
 import baseline
 import derived
-from changelog import DIFFERENCES, current_items, quotes
+from announcements import DIFFERENCES, current_items, quotes
 from node import TOP, Failure, check, missing
 from shells import SHELLS, in_shell
-from upgrade import LAST, released
+from upgrades import LAST, released
 
 pytestmark = [pytest.mark.long, pytest.mark.plain, pytest.mark.timeout(1800)]
 

@@ -30,7 +30,7 @@ from node import TOP, Node, check, free_ports
 from running import Running
 from stored import (ARCHIVING, AUTO, CHEAP, CURRENT, HERE, LEVEL, NO_PASSWORD, PEER_PORT, ROOT, Client, Member, administer, as_user, backups, optional,
                     pack, peer_url, permit_twice, read_state, save, secret_of, take_addresses, wait_until, write_state)
-from upgrade import LAST, LAST_LEVEL
+from upgrades import LAST, LAST_LEVEL
 
 FLAGS = ("--wal-segment-size=1MiB", "--wal-keep-size=0", "--snapshot-catchup-entries=0")
 RARELY, OFTEN = ("--checkpoint-interval=24h",), ("--checkpoint-interval=1s",)

@@ -6,23 +6,22 @@ test/released/restores.py
 """
 from __future__ import annotations
 
-import json
 import shutil
 from pathlib import Path
 
 import pytest
 
-from archive_list import listing
-from auto import waits
+from archivedirs import listing
+from autocluster import waits
+from comparisons import WRITE, check_restored, check_users, expected, state_of
 from content import run, told
 from node import Client, Node, error_of, missing, wait_until
 from skips import last_skip
-from stored import ARCHIVING, AUTO, CHEAP, HERE, NO_PASSWORD, ROOT, all_keys, as_user, backups, permit_twice, read_state, save, secret_of, unpack
+from stored import ARCHIVING, AUTO, CHEAP, HERE, ROOT, all_keys, as_user, backups, permit_twice, save, secret_of, unpack
 
 pytestmark = pytest.mark.slow
 
 RESTORE = [AUTO, "--restore-from-archive"]
-READ, WRITE, READWRITE = range(3)
 UNMARKED = "f6b53d1"            # its backups do not say that they are a standby's
 
 
@@ -38,15 +37,6 @@ def top(request, tmp_path):
     return tmp_path / request.param.parts[-3]
 
 
-def expected(top, name="expected"):
-    return json.loads((top / (name + ".json")).read_text())
-
-
-def state_of(node, first=0, last=0):
-    with as_user(node) as client:
-        return json.loads(json.dumps(read_state(client, first, last)))
-
-
 def keys_in(state, revision=None):
     """All keys at a revision, from the changes that lead to it."""
     found = {}
@@ -54,39 +44,6 @@ def keys_in(state, revision=None):
         if int(number) <= (revision or state["last"]):
             found.update((change[0], change) for change in changed)
     return [found[key] for key in sorted(found) if len(found[key]) > 1]
-
-
-def rights(auth):
-    """A snapshot has one permission for each range, which grants what all of them did."""
-    def merged(permissions):
-        kinds = {}
-        for kind, *span in permissions:
-            kinds[tuple(span)] = kind if kinds.get(tuple(span), kind) == kind else READWRITE
-        return kinds
-    return auth | {"roles": {role: merged(permissions) for role, permissions in auth["roles"].items()}}
-
-
-def check_users(node, auth):
-    """Passwords still work, and so do both of two permissions for one range."""
-    assert "user name is empty" in error_of(Client(node.endpoint).range, b"p")[1]
-    for user in sorted(auth["users"].keys() - {"root", NO_PASSWORD}):
-        with as_user(node, user) as client:
-            if user.startswith("in-"):
-                may_read = rights(auth)["roles"][user]["p", "q"] != WRITE
-                assert error_of(client.put, b"p", b"") is None and (error_of(client.range, b"p") is None) == may_read, user
-
-
-def check_restored(node, want):
-    """The node has all that was stored, with its history.  It has skipped from there, and takes a write."""
-    before, after = last_skip(node)
-    found = state_of(node, want["first"], want["last"])
-    assert before == want["last"] and found["cluster"] != want["cluster"]
-    assert rights(found["auth"]) == rights(want["auth"]) | {"revision": after}
-    for name in sorted({"leases", "budgets", "alarms", "compacted", "hash", "first", "last", "changes"} & want.keys()):
-        assert found[name] == want[name], name
-    check_users(node, want["auth"])
-    with as_user(node) as client:
-        assert client.put(b"k/000", b"restored").header.revision > after and client.range(b"k/000").kvs[0].value == b"restored"
 
 
 def restored(program, ctl, *source):

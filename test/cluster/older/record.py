@@ -13,15 +13,13 @@ import tarfile
 
 import pytest
 
-from archive import QUICK, Archive
-from archiving import put
+from archivedirs import QUICK, Archive, put
 from content import permit_in_parts
 from node import Client, Node, change_members, kill_together, send, wait_bootstrapped, wait_until
-from regrant import lower
-from skipping import OLDER, SMALL_WAL, WITNESS, errors_of, witness_in
+from older_data import OLDER, SMALL_WAL, WITNESS, errors_of, lower, witness_in
 from stored import Member, take_addresses
-from upgrade import released
-from witness import ALONE, witness_id
+from upgrades import released
+from witnesses import ALONE, witness_id
 
 pytestmark = pytest.mark.manual
 

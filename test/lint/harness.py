@@ -1,7 +1,8 @@
-"""The harness fails what it must fail, and its shards cover every test once.
+"""The harness fails what it must fail, its shards cover every test once, and no module imports one with tests.
 
 test/lint/harness.py
 """
+import ast
 import os
 import pathlib
 import re
@@ -79,3 +80,22 @@ def test_real_connection_errors_are_not_retried():
         assert is_stale_errno(prefix + text)
     for text in ("Connection refused", "Failed to connect to remote host: Connection refused", "Network is unreachable", "Socket closed"):
         assert not is_stale_errno(prefix + text)
+
+
+def imported_names(tree):
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            yield node.module
+
+
+def test_modules_with_tests_are_not_imported():
+    """Shared code belongs in test/lib or in a module without tests, so that a change of a test file affects no other."""
+    trees = {path.relative_to(TOP): ast.parse(path.read_bytes()) for path in pathlib.Path(TOP, "test").rglob("*.py")}
+    with_tests = {path for path, tree in trees.items() if path.parts[1] not in ("bench", "lib")
+                  and any(isinstance(node, ast.FunctionDef) and node.name.startswith("test") for node in tree.body)}
+    names = {path.stem for path in with_tests}
+    # A module next to the importer hides those of other directories.
+    assert not ["%s imports %s" % (path, name) for path, tree in trees.items() for name in imported_names(tree)
+                if name in names and path.with_name(name + ".py") not in trees.keys() - with_tests]

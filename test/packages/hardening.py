@@ -51,6 +51,7 @@ def test_instrumentation(top: Path) -> None:
     program = top / "bin/rusd"
     code = output("objdump", "--disassemble=crash_handler", program)
     check("__stack_chk_fail" in code, "no stack protector")
+    check(re.search(r"\b(endbr64|paciasp|bti)\b", code) is not None, "no control-flow protection")
     code = output("objdump", "--disassemble=config_print_version", program)
     check("printf_chk" in code, "no _FORTIFY_SOURCE")
     if "x86-64" in code:

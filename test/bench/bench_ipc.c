@@ -105,7 +105,7 @@ produce(Shm *shm, uint32_t slot)
 	uint8_t payload[PAYLOAD] = {0};
 	ProposalWriter writer;
 
-	shm_restrict(shm, slot, 1);
+	Check(shm_restrict(shm, slot, 1) == RUSD_OK);
 	latch_init(&shm->latches[slot], true);
 	proposal_writer_init(&writer, shm, slot);
 	for (uint64_t n = 1; n <= PROPOSALS; n++)

@@ -24,33 +24,13 @@
 #include "storage/wal/repair.h"
 #include "storage/wal/segment.h"
 
-typedef struct ErrorRow
-{
-	const char *symbol;
-	int code;
-	const char *text;
-} ErrorRow;
-
-static const ErrorRow errors[] = {
-#define RUSD_STATUS(symbol, code, text) {#symbol, code, text},
-#include "base/utils/errlist.h"
-#undef RUSD_STATUS
-};
-
-static const char *const codes[] = {
-	"OK",       "Canceled",        "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-	"NotFound", "AlreadyExists",   "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-	"Aborted",  "OutOfRange",      "Unimplemented",    "Internal",          "Unavailable",
-	"DataLoss", "Unauthenticated",
-};
-
 static void
 print_errors_between(Status first, Status end, const char *title)
 {
 	printf("\n## %s\n\n| symbol | gRPC code | text |\n|---|---|---|\n", title);
-	for (int i = (int) first; i < (int) end; i++)
-		printf("| `%s` | %d %s | `%s` |\n", errors[i - 1].symbol, errors[i - 1].code,
-			   codes[errors[i - 1].code], errors[i - 1].text);
+	for (Status status = first; status < end; status++)
+		printf("| `%s` | %d %s | `%s` |\n", status_name(status), status_grpc_code(status),
+			   grpc_code_name(status_grpc_code(status)), status_text(status));
 }
 
 static void

@@ -21,8 +21,6 @@
 #define HANDSHAKE_TIMEOUT_NS (10 * NS_PER_S)
 /* Memory limit of net/ per connection, ample for a few requests of 512 bytes. */
 #define MEMORY_MAX ((size_t) 256 * 1024)
-#define GRPC_INTERNAL 13
-#define GRPC_UNIMPLEMENTED 12
 
 struct Client
 {

@@ -559,7 +559,7 @@ end_by_ids(int argc, char **argv, const RpcMethod *method, const char *done)
 		ask_member_all(&members[member], method, calls, ids);
 		/* NotFound only says that this member does not have the request. */
 		for (size_t i = 0; i < ids; i++)
-			if (calls[i].reply == NULL && calls[i].error.code != RPC_NOT_FOUND)
+			if (calls[i].reply == NULL && calls[i].error.code != GRPC_NOT_FOUND)
 				reasons[i] = calls[i].error.text;
 	}
 	for (size_t i = 0; i < ids; i++)

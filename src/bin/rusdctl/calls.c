@@ -35,12 +35,12 @@ receive_reply(Rpc *rpc, const RpcMethod *method, CtlError *error)
 {
 	ProtobufCMessage *message;
 	char *text;
-	int code = client_receive(rpc, &message, &text);
+	GrpcCode code = client_receive(rpc, &message, &text);
 
 	if (ctl.debug)
 		fprintf(stderr, "debug: %s: status %d%s%s\n", method->path, code, text != NULL ? ", " : "",
 				text != NULL ? text : "");
-	if (code == RPC_OK)
+	if (code == GRPC_OK)
 		ctl_keep(message);
 	else
 		*error = ctl_rpc_error(code, text != NULL ? text : "out of memory");
@@ -92,7 +92,7 @@ authenticate(Client *client, const Access *access, CtlError *error)
 	/* This is a standby.  It needs no token if its source has none, or if its version is older. */
 	return error->status == RUSD_NOT_CONNECTED &&
 		   (ctl_log_in(client, &follow_login_method, access, error) ||
-			error->code == RPC_FAILED_PRECONDITION || error->code == RPC_UNIMPLEMENTED);
+			error->code == GRPC_FAILED_PRECONDITION || error->code == GRPC_UNIMPLEMENTED);
 }
 
 bool
@@ -238,7 +238,7 @@ ctl_open_as(Access *access, const char *endpoint, int64_t timeout_ns, CtlError *
 			who = diagnose_endpoint(endpoint, &access->connect);
 		*error = (CtlError){
 			.text = who != NULL ? who : ctl_printf("%s", text != NULL ? text : "out of memory"),
-			.code = RPC_UNAVAILABLE,
+			.code = GRPC_UNAVAILABLE,
 			.exit_status = EXIT_BAD_CONNECTION,
 			.is_transient = is_transient && who == NULL};
 		free(text);
@@ -391,7 +391,7 @@ ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *
 {
 	if (ctl.command_timeout > 0)
 		return failover_call(&shared, method, request, client_now() + ctl.command_timeout, error);
-	*error = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
+	*error = ctl_rpc_error(GRPC_DEADLINE_EXCEEDED, "");
 	return NULL;
 }
 
@@ -402,7 +402,7 @@ ctl_call(const RpcMethod *method, const ProtobufCMessage *request)
 	void *reply = ctl_attempt(method, request, &error);
 
 	if (reply == NULL && strncmp(method->path, "/rusdpb.", 8) == 0 &&
-		error.code == RPC_UNIMPLEMENTED)
+		error.code == GRPC_UNIMPLEMENTED)
 		ctl_fail(EXIT_ERROR, NOT_RUSD);
 	if (reply == NULL)
 		ctl_fail(error.exit_status, "%s", error.text);

@@ -33,7 +33,7 @@ struct Client
 	bool wants_whole_history;
 	int64_t keepalive_due; /* when to send a ping, or to give up on the last one */
 	bool is_pinged;        /* nothing has arrived since that ping */
-	int lost;              /* RPC_OK, or the status of all calls; connection.error has its text */
+	int lost;              /* GRPC_OK, or the status of all calls; connection.error has its text */
 	pthread_mutex_t mutex; /* recursive; see LOCKED() */
 	bool has_news;         /* the background thread has received something since client_wait() */
 	Client *next;          /* in `clients` */
@@ -80,7 +80,7 @@ lose_connection(Client *c, Status status)
 {
 	Connection *conn = &c->connection;
 
-	c->lost = status == RUSD_INVALID ? RPC_INTERNAL : RPC_UNAVAILABLE;
+	c->lost = status == RUSD_INVALID ? GRPC_INTERNAL : GRPC_UNAVAILABLE;
 	if (status == RUSD_INVALID)
 		connection_fail(conn, "%s does not speak HTTP/2%s", conn->authority,
 						conn->tls ? "" : " without TLS");
@@ -101,7 +101,7 @@ keepalive_expired(Client *c)
 {
 	if (c->is_pinged)
 	{
-		c->lost = RPC_UNAVAILABLE;
+		c->lost = GRPC_UNAVAILABLE;
 		connection_fail(&c->connection, "%s stopped responding", c->connection.authority);
 		return;
 	}
@@ -114,7 +114,7 @@ keepalive_expired(Client *c)
 static bool
 client_exchange(Client *c, struct pollfd *others, size_t other_count, int64_t deadline)
 {
-	while (c->lost == RPC_OK)
+	while (c->lost == GRPC_OK)
 	{
 		const OutboundWait wait = {.deadline = Min(deadline, c->keepalive_due),
 								   .others = others,
@@ -132,7 +132,7 @@ client_exchange(Client *c, struct pollfd *others, size_t other_count, int64_t de
 			restart_keepalive(c);
 			if (net_link_is_closed(c->link))
 			{
-				c->lost = RPC_UNAVAILABLE;
+				c->lost = GRPC_UNAVAILABLE;
 				connection_fail(&c->connection, "connection to %s closed by the server",
 								c->connection.authority);
 			}
@@ -163,7 +163,7 @@ client_is_lost(Client *c)
 	LOCKED(&c->mutex);
 
 	client_wait(c, NULL, 0, 0);
-	return c->lost != RPC_OK;
+	return c->lost != GRPC_OK;
 }
 
 /* Responses only wait in their calls, where flow control limits them. */
@@ -261,15 +261,15 @@ start_http2(Client *c, int64_t deadline)
 						 c->options->response_max != 0 ? c->options->response_max : INT32_MAX,
 						 &c->link) != RUSD_OK)
 		return connection_fail(conn, "out of memory");
-	while (!net_link_is_established(c->link) && c->lost == RPC_OK && client_now() < deadline)
+	while (!net_link_is_established(c->link) && c->lost == GRPC_OK && client_now() < deadline)
 		client_wait(c, NULL, 0, deadline);
 	if (net_link_is_established(c->link))
 		return true;
 	net_link_destroy(c->link);
 	c->link = NULL;
 	/* With TLS, the server may have rejected our certificate, and would do so again. */
-	conn->is_transient = c->lost == RPC_OK || (c->lost == RPC_UNAVAILABLE && !conn->tls);
-	if (c->lost == RPC_OK)
+	conn->is_transient = c->lost == GRPC_OK || (c->lost == GRPC_UNAVAILABLE && !conn->tls);
+	if (c->lost == GRPC_OK)
 		connection_fail(conn, "%s accepts the connection but does not respond", conn->authority);
 	return false;
 }
@@ -296,7 +296,7 @@ client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, b
 		int64_t end = outbound_address_deadline(at, deadline);
 		bool is_open = connection_open(conn, at, options, "h2", end);
 
-		c->lost = RPC_OK;
+		c->lost = GRPC_OK;
 		if (is_open && start_http2(c, end))
 		{
 			free(*error);
@@ -305,7 +305,7 @@ client_open(const char *endpoint, ConnectOptions *options, int64_t timeout_ns, b
 			client_register(c);
 			return c;
 		}
-		*wrong_protocol |= is_open ? c->lost != RPC_OK : conn->connect_errno == 0;
+		*wrong_protocol |= is_open ? c->lost != GRPC_OK : conn->connect_errno == 0;
 		/* Keep a permanent error, such as a wrong certificate, because it says more. */
 		if (*error == NULL || *is_transient)
 		{
@@ -327,7 +327,7 @@ client_close(Client *c)
 	if (c->link != NULL)
 	{
 		/* Sends pending cancellations, as far as the socket takes them at once. */
-		if (c->lost == RPC_OK)
+		if (c->lost == GRPC_OK)
 			(void) outbound_flush(&c->connection.stream, c->link, &(OutboundWait){0});
 		net_link_destroy(c->link);
 	}
@@ -363,7 +363,7 @@ client_set_token(Client *c, const char *token)
 	c->token = token != NULL ? strdup(token) : NULL;
 	if (token != NULL && c->token == NULL)
 	{
-		c->lost = RPC_RESOURCE_EXHAUSTED;
+		c->lost = GRPC_RESOURCE_EXHAUSTED;
 		connection_fail(&c->connection, "out of memory");
 	}
 }
@@ -436,13 +436,13 @@ rpc_next_message(Rpc *rpc)
 		return NULL;
 	response = protobuf_c_message_unpack(rpc->method->reply, NULL, packed.length, packed.data);
 	if (response == NULL)
-		link_call_fail(rpc->call, RPC_INTERNAL, "the response is not a valid %s",
+		link_call_fail(rpc->call, GRPC_INTERNAL, "the response is not a valid %s",
 					   rpc->method->reply->name);
 	return response;
 }
 
 bool
-rpc_ended(Rpc *rpc, int *code, const char **why)
+rpc_ended(Rpc *rpc, GrpcCode *code, const char **why)
 {
 	LOCKED(&rpc->client->mutex);
 	const Client *c = rpc->client;
@@ -450,11 +450,11 @@ rpc_ended(Rpc *rpc, int *code, const char **why)
 
 	/* The server may have ended the call before the connection was lost. */
 	if (link_call_has_response(rpc->call) ||
-		(!link_call_ended(rpc->call, &result) && c->lost == RPC_OK))
+		(!link_call_ended(rpc->call, &result) && c->lost == GRPC_OK))
 		return false;
 	/* The server knows the deadline too, and may drop the call without a status after it. */
 	if (result.is_reset && client_now() >= rpc->deadline)
-		result = (LinkCallResult){.code = RPC_DEADLINE_EXCEEDED, .text = DEADLINE_EXCEEDED};
+		result = (LinkCallResult){.code = GRPC_DEADLINE_EXCEEDED, .text = DEADLINE_EXCEEDED};
 	*code = result.code;
 	*why = result.text;
 	return true;
@@ -481,7 +481,7 @@ client_send(Client *c, const RpcMethod *method, const ProtobufCMessage *request,
 	if (rpc == NULL)
 		return NULL;
 	if (timeout_ns <= 0)
-		link_call_fail(rpc->call, RPC_DEADLINE_EXCEEDED, DEADLINE_EXCEEDED);
+		link_call_fail(rpc->call, GRPC_DEADLINE_EXCEEDED, DEADLINE_EXCEEDED);
 	else
 	{
 		rpc_send(rpc, request);
@@ -490,11 +490,11 @@ client_send(Client *c, const RpcMethod *method, const ProtobufCMessage *request,
 	return rpc;
 }
 
-int
+GrpcCode
 client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
 {
 	const char *why = "out of memory";
-	int code = RPC_RESOURCE_EXHAUSTED;
+	GrpcCode code = GRPC_RESOURCE_EXHAUSTED;
 
 	*error = NULL;
 	*reply = NULL;
@@ -513,16 +513,16 @@ client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error)
 				protobuf_c_message_free_unpacked(response, NULL);
 		}
 		else if (client_now() >= rpc->deadline)
-			link_call_fail(rpc->call, RPC_DEADLINE_EXCEEDED, DEADLINE_EXCEEDED);
+			link_call_fail(rpc->call, GRPC_DEADLINE_EXCEEDED, DEADLINE_EXCEEDED);
 		else
 			client_wait(rpc->client, NULL, 0, rpc->deadline);
 	}
-	if (code == RPC_OK && *reply == NULL)
+	if (code == GRPC_OK && *reply == NULL)
 	{
-		code = RPC_INTERNAL;
+		code = GRPC_INTERNAL;
 		why = "the response contains no message";
 	}
-	if (code != RPC_OK)
+	if (code != GRPC_OK)
 	{
 		*error = error_text("%s", why);
 		if (*reply != NULL)

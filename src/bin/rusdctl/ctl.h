@@ -263,7 +263,7 @@ extern const char *user_take_line(int fd);
 typedef struct CtlError
 {
 	const char *text;
-	int code;          /* the gRPC status code */
+	GrpcCode code;     /* the gRPC status code */
 	Status status;     /* see server_status() */
 	int exit_status;   /* for a command that ends with this error */
 	bool is_etcd;      /* one of etcd's named errors, whose codes say little */
@@ -297,7 +297,7 @@ typedef enum WitnessWarning
 /* Returns the row of errlist.h for a text from any version of rusd or etcd, or RUSD_OK. */
 extern Status server_status(const char *message);
 /* As in etcdctl, etcd's named errors keep their text, and others begin with their gRPC code. */
-extern CtlError ctl_rpc_error(int code, const char *message);
+extern CtlError ctl_rpc_error(GrpcCode code, const char *message);
 /* Appends the text of another endpoint's error, unless it is a repetition. */
 extern void ctl_error_append(CtlError *error, const CtlError *other);
 extern MemberErrors member_errors(const Etcdserverpb__StatusResponse *response);

@@ -116,7 +116,7 @@ ask_member_all(MemberLink *member, const RpcMethod *method, Call *calls, size_t 
 			continue;
 		if (!is_connected)
 			call->error = error;
-		else if (call->error.code == RPC_UNIMPLEMENTED)
+		else if (call->error.code == GRPC_UNIMPLEMENTED)
 			call->error.text = NOT_RUSD;
 		/* After an error, such as a timeout, the connection may be in any state. */
 		close_members(member, 1);

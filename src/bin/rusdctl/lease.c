@@ -38,7 +38,7 @@ static ProtobufCMessage *
 await_answer(Renewals *r, int64_t deadline)
 {
 	ProtobufCMessage *answer;
-	int code = RPC_DEADLINE_EXCEEDED;
+	GrpcCode code = GRPC_DEADLINE_EXCEEDED;
 	const char *why = "";
 
 	while ((answer = rpc_next_message(r->stream)) == NULL && !rpc_ended(r->stream, &code, &why) &&
@@ -49,8 +49,8 @@ await_answer(Renewals *r, int64_t deadline)
 		CtlError error = ctl_rpc_error(code, why);
 
 		/* Does the server refuse it for lack of rights, and would refuse a new token too? */
-		r->is_refused = (code == RPC_INVALID_ARGUMENT || code == RPC_PERMISSION_DENIED ||
-						 code == RPC_UNAUTHENTICATED) &&
+		r->is_refused = (code == GRPC_INVALID_ARGUMENT || code == GRPC_PERMISSION_DENIED ||
+						 code == GRPC_UNAUTHENTICATED) &&
 						!ctl_is_old_token(r->failover.client, error.status);
 		/* The last attempts get almost no time, and must not hide what the server has said. */
 		if (error.status == RUSD_DEADLINE_EXCEEDED && r->failover.error.status != RUSD_OK)

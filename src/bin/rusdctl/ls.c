@@ -120,7 +120,7 @@ request_page(Listing *listing, Bytes from, int64_t limit)
 	request.limit = Min(limit, listing->page_keys_max);
 	ctl.access.connect.response_max = RESPONSE_BYTES_MAX;
 	while ((reply = ctl_attempt(&range_method, &request.base, &error)) == NULL &&
-		   error.code == RPC_RESOURCE_EXHAUSTED && request.limit > 1)
+		   error.code == GRPC_RESOURCE_EXHAUSTED && request.limit > 1)
 		listing->page_keys_max = request.limit = Max(request.limit / 8, 1);
 	if (reply == NULL && listing->lines > 0)
 		ctl_fail(error.exit_status, "the listing of revision %" PRId64 " is incomplete: %s",

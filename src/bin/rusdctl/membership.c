@@ -42,8 +42,8 @@ Flag member_declare_flags[] = {
 static bool
 is_final_error(const CtlError *error)
 {
-	return (error->code == RPC_INVALID_ARGUMENT && !error->is_etcd) ||
-		   error->code == RPC_UNIMPLEMENTED || error->status == RUSD_PERMISSION_DENIED ||
+	return (error->code == GRPC_INVALID_ARGUMENT && !error->is_etcd) ||
+		   error->code == GRPC_UNIMPLEMENTED || error->status == RUSD_PERMISSION_DENIED ||
 		   error->status == RUSD_AUTH_FAILED || error->status == RUSD_USER_EMPTY ||
 		   error->status == RUSD_INVALID_AUTH_TOKEN || error->status == RUSD_LEVEL_TOO_LOW ||
 		   error->status == RUSD_NO_PASSWORD_USER;

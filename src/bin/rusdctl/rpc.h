@@ -24,7 +24,7 @@
  *		}
  *		rpc_close(watch);
  *
- * When a connection is lost, all its streams end with RPC_UNAVAILABLE.  If the server has vanished
+ * When a connection is lost, all its streams end with GRPC_UNAVAILABLE.  If the server has vanished
  * without closing the connection, that is noticed after --keepalive-time and --keepalive-timeout.
  * Streams are not opened again automatically.
  *
@@ -79,22 +79,6 @@ extern void client_want_whole_history(Client *client);
 extern void client_wait(Client *client, struct pollfd *others, size_t other_count,
 						int64_t deadline);
 
-/* The gRPC statuses that rusdctl uses. */
-#define RPC_OK 0
-#define RPC_CANCELLED 1
-#define RPC_UNKNOWN 2
-#define RPC_INVALID_ARGUMENT 3
-#define RPC_DEADLINE_EXCEEDED 4
-#define RPC_NOT_FOUND 5
-#define RPC_PERMISSION_DENIED 7
-#define RPC_RESOURCE_EXHAUSTED 8
-#define RPC_FAILED_PRECONDITION 9
-#define RPC_OUT_OF_RANGE 11
-#define RPC_UNIMPLEMENTED 12
-#define RPC_INTERNAL 13
-#define RPC_UNAVAILABLE 14
-#define RPC_UNAUTHENTICATED 16
-
 /* A method of the API, and how it may be called. */
 typedef struct RpcMethod
 {
@@ -109,11 +93,11 @@ typedef struct Rpc Rpc;
 
 /*
  * Pass each result of client_send(), even NULL, to client_receive(), which closes it and returns the
- * gRPC status.  The caller must free *reply after RPC_OK, and otherwise *error.
+ * gRPC status.  The caller must free *reply after GRPC_OK, and otherwise *error.
  */
 extern Rpc *client_send(Client *client, const RpcMethod *method, const ProtobufCMessage *request,
 						int64_t timeout_ns);
-extern int client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error);
+extern GrpcCode client_receive(Rpc *rpc, ProtobufCMessage **reply, char **error);
 
 /*
  * Opens a stream without a deadline.  Returns NULL if there is no memory.  rpc_ended() reports all
@@ -137,7 +121,7 @@ extern ProtobufCMessage *rpc_next_message(Rpc *rpc);
  * Returns true if the call has ended and the caller has taken all its answers.  *why is valid until
  * rpc_close().  If it returns false, it leaves *code and *why alone.
  */
-extern bool rpc_ended(Rpc *rpc, int *code, const char **why);
+extern bool rpc_ended(Rpc *rpc, GrpcCode *code, const char **why);
 
 /*
  * Cancels the call if it has not ended.  The server learns that at the next client_wait() or

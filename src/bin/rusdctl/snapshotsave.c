@@ -184,7 +184,7 @@ snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, Ctl
 	Rpc *stream = rpc_open(client, &snapshot_method);
 	bool is_late = false;
 	const char *text;
-	int code = RPC_OK;
+	GrpcCode code = GRPC_OK;
 
 	if (stream == NULL)
 		ctl_fail(EXIT_ERROR, "out of memory");
@@ -200,11 +200,11 @@ snapshot_receive(Client *client, void (*take)(Bytes data), int64_t deadline, Ctl
 	}
 	progress_end(&progress);
 	if (is_late)
-		*why = ctl_rpc_error(RPC_DEADLINE_EXCEEDED, "");
-	else if (code != RPC_OK)
+		*why = ctl_rpc_error(GRPC_DEADLINE_EXCEEDED, "");
+	else if (code != GRPC_OK)
 		*why = ctl_rpc_error(code, text);
 	rpc_close(stream);
-	return is_late || code != RPC_OK ? EXIT_INTERRUPTED : 0;
+	return is_late || code != GRPC_OK ? EXIT_INTERRUPTED : 0;
 }
 
 int

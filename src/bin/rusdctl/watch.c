@@ -172,7 +172,7 @@ wants_new_token(Status status)
 
 /* Returns true if watcher_next() must go on with the next endpoint. */
 static bool
-goes_on_elsewhere(int code, const char *why)
+goes_on_elsewhere(GrpcCode code, const char *why)
 {
 	const void *mark = ctl_mark();
 	CtlError error = ctl_rpc_error(code, why);
@@ -296,7 +296,7 @@ bool
 watcher_next(WatchNews *news, struct pollfd *others, size_t other_count)
 {
 	static const Etcdserverpb__WatchResponse ended = ETCDSERVERPB__WATCH_RESPONSE__INIT;
-	int code;
+	GrpcCode code;
 	const char *why;
 
 	while (all.rest == NULL || !tell_next(news))

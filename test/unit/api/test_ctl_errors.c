@@ -46,11 +46,11 @@ static void
 other_versions_may_differ(void **state)
 {
 	(void) state;
-	expect(RPC_FAILED_PRECONDITION, "rusd: this cluster follows no other one: new advice",
+	expect(GRPC_FAILED_PRECONDITION, "rusd: this cluster follows no other one: new advice",
 		   RUSD_NOT_FOLLOWING);
-	expect(RPC_UNAVAILABLE, "etcdserver: rpc not supported for learner",
+	expect(GRPC_UNAVAILABLE, "etcdserver: rpc not supported for learner",
 		   RUSD_NOT_SUPPORTED_FOR_LEARNER);
-	expect(RPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests", RUSD_TOO_MANY_REQUESTS);
+	expect(GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests", RUSD_TOO_MANY_REQUESTS);
 }
 
 static void
@@ -69,7 +69,7 @@ fragments_and_quotations_are_not_recognized(void **state)
 
 	(void) state;
 	for (size_t i = 0; i < lengthof(texts); i++)
-		expect(RPC_INVALID_ARGUMENT, texts[i], RUSD_OK);
+		expect(GRPC_INVALID_ARGUMENT, texts[i], RUSD_OK);
 }
 
 static void

@@ -425,7 +425,8 @@ a_killed_writer_leaves_whole_pieces_only(void **state)
 		{
 			Stream stream = {.shm = shm, .slot = slot};
 
-			shm_restrict(shm, slot, 1);
+			if (shm_restrict(shm, slot, 1) != RUSD_OK)
+				_exit(1);
 			latch_init(&shm->latches[slot], true);
 			proposal_writer_init(&stream.writer, shm, slot);
 			write_proposals(&stream);

@@ -144,9 +144,9 @@ what_waits_becomes_one_batch_with_trusted_ids(void **state)
 			assert_true(propose(&backends[i], ENTRY_PUT, 100 + i, 1, 0));
 	}
 	latch_reset(&world->shm->latches[PROC_WALWRITER]);
-	assert_int_equal(turn(world), RUSD_OK);
+	assert_true(turn(world));
 	assert_int_equal(atomic_load(&world->shm->latches[PROC_WALWRITER].word), 1);
-	assert_int_equal(turn(world), RUSD_AGAIN);
+	assert_false(turn(world));
 	/* [consensus-7] A flush commits these entries, and raft need not see it at once. */
 	assert_int_equal(atomic_load(&world->shm->positions->flush_wanted), 0);
 	settle(world);
@@ -186,9 +186,9 @@ a_lost_mark_costs_a_tick(void **state)
 	begin_backend(world, &backend);
 	propose(&backend, ENTRY_PUT, 10, 1, 0);
 	assert_true(marks_take(world->shm->proposal_marks, &word, &bits));
-	assert_int_equal(turn(world), RUSD_AGAIN);
+	assert_false(turn(world));
 	tick(world);
-	assert_int_equal(turn(world), RUSD_OK);
+	assert_true(turn(world));
 	settle(world);
 	assert_int_equal(world->seen_count, 1);
 	end_world(world);

@@ -13,14 +13,13 @@
 
 /* ---- password.c: any thread may call these ---- */
 /* Makes a hash.  `salt` has PASSWORD_SALT_BYTES bytes, or is NULL for a random salt. */
-must_check extern Status password_hash(const char *secret, int cost, const char *salt,
-									   char hash[PASSWORD_HASH_BYTES]);
+extern Status password_hash(const char *secret, int cost, const char *salt,
+							char hash[PASSWORD_HASH_BYTES]);
 /*
  * Returns RUSD_AUTH_FAILED if the password is wrong.  The call always takes as long as making a
  * hash.
  */
-must_check extern Status password_check(const char *secret, int cost,
-										const char hash[PASSWORD_HASH_BYTES]);
+extern Status password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES]);
 
 /* Returns how many backends may hash at the same time: half of the cores, but at least one. */
 extern uint32_t turns_most(void);

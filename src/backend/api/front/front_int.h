@@ -29,7 +29,7 @@ extern void call_start(RpcCall *call);
  * Call it when the asker needs nothing more.  The asker is the client, or another call.  `code` is
  * the gRPC code that is counted if the client has not got the complete answer.
  */
-extern void call_gone(RpcCall *call, int code);
+extern void call_gone(RpcCall *call, GrpcCode code);
 
 /* ---- requests.c, http.c, json.c ---- */
 /*
@@ -71,12 +71,12 @@ typedef struct JsonAsker
 } JsonAsker;
 
 /* Returns the HTTP status that belongs to a gRPC code. */
-extern int json_http_status(int code);
+extern int json_http_status(GrpcCode code);
 /* Writes {"code":...,"message":...} and returns its length, which is at most `room`. */
-extern size_t json_write_status(int code, const char *text, bool for_html, uint8_t *buffer,
+extern size_t json_write_status(GrpcCode code, const char *text, bool for_html, uint8_t *buffer,
 								size_t room);
 /* Writes {"error":{...}} and a newline. */
-extern size_t json_write_error_line(int code, const char *text, uint8_t *buffer, size_t room);
+extern size_t json_write_error_line(GrpcCode code, const char *text, uint8_t *buffer, size_t room);
 /*
  * Returns a source that writes the answer while the client takes it.  If this returns NULL, the
  * caller must close answer->source.

@@ -23,10 +23,6 @@
  * beginning, except in a WebSocket, where the values come one by one.
  */
 
-#define INVALID_ARGUMENT 3
-#define NOT_FOUND 5
-#define RESOURCE_EXHAUSTED 8
-#define UNIMPLEMENTED 12
 #define JSON_TYPE "Content-Type: application/json\r\n"
 
 typedef struct JsonCall
@@ -42,7 +38,7 @@ typedef struct JsonCall
 } JsonCall;
 
 static void
-json_fail(const JsonAsker *asker, int code, const char *text)
+json_fail(const JsonAsker *asker, GrpcCode code, const char *text)
 {
 	uint8_t body[JSON_SMALL_TEXT * 4];
 	char lines[1024];
@@ -246,19 +242,19 @@ json_find_method(JsonCall *own)
 			path = &paths[i];
 	if (path == NULL)
 	{
-		json_fail(&own->asker, NOT_FOUND, "Not Found");
+		json_fail(&own->asker, GRPC_NOT_FOUND, "Not Found");
 		return NULL;
 	}
 	if (strcmp(own->asker.http->method, "POST") != 0)
 	{
-		json_fail(&own->asker, UNIMPLEMENTED, "Method Not Allowed");
+		json_fail(&own->asker, GRPC_UNIMPLEMENTED, "Method Not Allowed");
 		return NULL;
 	}
 	snprintf(name, sizeof(name), "/%s/%s", path->service->name, path->method);
 	method = method_find(name);
 	/* The client gets the same error as by gRPC. */
 	if (method == NULL)
-		json_fail(&own->asker, UNIMPLEMENTED,
+		json_fail(&own->asker, GRPC_UNIMPLEMENTED,
 				  rpc_unknown_method(&listener, name, text, sizeof(text)));
 	for (unsigned i = 0; i < path->service->n_methods; i++)
 		if (strcmp(path->service->methods[i].name, path->method) == 0)
@@ -295,19 +291,19 @@ read_first(JsonCall *own, const RpcMethod *method)
 	{
 		snprintf(text, sizeof(text), "the body is not a valid request: %s (byte %zu)", problem.text,
 				 problem.at);
-		json_fail(&own->asker, INVALID_ARGUMENT, text);
+		json_fail(&own->asker, GRPC_INVALID_ARGUMENT, text);
 		return false;
 	}
 	if (status != RUSD_OK)
 	{
-		json_fail(&own->asker, RESOURCE_EXHAUSTED, status_text(RUSD_MEMORY_EXCEEDED));
+		json_fail(&own->asker, GRPC_RESOURCE_EXHAUSTED, status_text(RUSD_MEMORY_EXCEEDED));
 		return false;
 	}
 	if (own->message.length > most)
 	{
 		snprintf(text, sizeof(text), "grpc: received message larger than max (%zu vs. %" PRIu64 ")",
 				 own->message.length, most);
-		json_fail(&own->asker, RESOURCE_EXHAUSTED, text);
+		json_fail(&own->asker, GRPC_RESOURCE_EXHAUSTED, text);
 		return false;
 	}
 	return true;
@@ -329,7 +325,7 @@ read_timeout(const JsonCall *own, uint64_t *timeout_ns)
 		return true;
 	snprintf(refusal, sizeof(refusal), "invalid grpc-timeout: %.*s", (int) Min(text.length, 64),
 			 (const char *) text.data);
-	json_fail(&own->asker, INVALID_ARGUMENT, refusal);
+	json_fail(&own->asker, GRPC_INVALID_ARGUMENT, refusal);
 	return false;
 }
 
@@ -402,7 +398,7 @@ json_call(Rpc *rpc, NetHttp *http)
 	call = budget_admits(rpc->budget, method_work(method)) ? call_create(rpc) : NULL;
 	if (call == NULL)
 	{
-		json_fail(&own->asker, RESOURCE_EXHAUSTED, status_text(RUSD_MEMORY_EXCEEDED));
+		json_fail(&own->asker, GRPC_RESOURCE_EXHAUSTED, status_text(RUSD_MEMORY_EXCEEDED));
 		return NULL;
 	}
 	own->call = call;

@@ -12,7 +12,7 @@
 #include "status.pb-c.h"
 
 int
-json_http_status(int code)
+json_http_status(GrpcCode code)
 {
 	static const uint16_t statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429,
 										400, 409, 400, 501, 500, 503, 500, 401};
@@ -21,7 +21,7 @@ json_http_status(int code)
 }
 
 size_t
-json_write_status(int code, const char *text, bool for_html, uint8_t *buffer, size_t room)
+json_write_status(GrpcCode code, const char *text, bool for_html, uint8_t *buffer, size_t room)
 {
 	uint8_t encoded[1200];
 	char message[1024];
@@ -41,7 +41,7 @@ json_write_status(int code, const char *text, bool for_html, uint8_t *buffer, si
 }
 
 size_t
-json_write_error_line(int code, const char *text, uint8_t *buffer, size_t room)
+json_write_error_line(GrpcCode code, const char *text, uint8_t *buffer, size_t room)
 {
 	static const char lead[] = "{\"error\":";
 	size_t used = sizeof(lead) - 1;
@@ -274,7 +274,7 @@ next_line(JsonAnswer *answer, uint8_t *buffer, size_t max, NetMessage *piece)
 {
 	Status status = RUSD_OK;
 	size_t length;
-	int code;
+	GrpcCode code;
 
 	if (answer->state == LINE_END)
 	{

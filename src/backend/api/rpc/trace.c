@@ -11,9 +11,6 @@
 #include "base/ipc/logtimes.h"
 #include "base/utils/config.h"
 
-#define CODE_INVALID_ARGUMENT 3
-#define CODE_UNIMPLEMENTED 12
-
 struct CallTrace
 {
 	TraceContext context;
@@ -275,11 +272,11 @@ static bool
 has_failed_validation(const RpcCall *call)
 {
 	return call->trace->times.proposed_ns == 0 &&
-		   (call->answer.code == CODE_INVALID_ARGUMENT || call->answer.code == CODE_UNIMPLEMENTED);
+		   (call->answer.code == GRPC_INVALID_ARGUMENT || call->answer.code == GRPC_UNIMPLEMENTED);
 }
 
 void
-trace_end(const RpcCall *call, int code)
+trace_end(const RpcCall *call, GrpcCode code)
 {
 	TraceRecord record;
 

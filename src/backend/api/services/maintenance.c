@@ -968,7 +968,6 @@ maintenance_snapshot(RpcCall *call)
 
 #define SERVING GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
 #define SERVICE_UNKNOWN GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN
-#define NOT_FOUND_CODE 5
 
 /* Length of a HealthCheckResponse in bytes: a tag, and a status below 128. */
 #define MESSAGE_BYTES 2
@@ -987,7 +986,7 @@ health_check(RpcCall *call)
 	Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
 
 	if (request->service[0] != '\0')
-		return call_answer_failure(call, NOT_FOUND_CODE, "unknown service");
+		return call_answer_failure(call, GRPC_NOT_FOUND, "unknown service");
 	response.status = SERVING;
 	return call_answer_message(call, &response.base);
 }

@@ -276,7 +276,7 @@ emit_generic(RecordBuilder *builder, const RpcCall *call, unsigned kind)
 
 /* Initializes the builder for a call.  Returns false if its user is not audited. */
 static bool
-builder_init(const RpcCall *call, int code, RecordBuilder *builder)
+builder_init(const RpcCall *call, GrpcCode code, RecordBuilder *builder)
 {
 	const RpcMethod *method = call->method;
 	size_t service = strlen(method->service);
@@ -308,7 +308,7 @@ builder_init(const RpcCall *call, int code, RecordBuilder *builder)
 }
 
 void
-audit_call(const RpcCall *call, int code)
+audit_call(const RpcCall *call, GrpcCode code)
 {
 	const Etcdserverpb__RequestOp *op;
 	int64_t keys;
@@ -350,7 +350,7 @@ audit_call(const RpcCall *call, int code)
 }
 
 void
-audit_watch(const RpcCall *call, Bytes key, Bytes range_end, int code)
+audit_watch(const RpcCall *call, Bytes key, Bytes range_end, GrpcCode code)
 {
 	RecordBuilder builder;
 

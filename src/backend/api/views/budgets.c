@@ -12,8 +12,6 @@
 #include "storage/store/budget.h"
 #include "storage/store/usage.h"
 
-#define INVALID_ARGUMENT 3 /* gRPC status code */
-
 /* ---- changes ---- */
 
 static Status
@@ -37,10 +35,10 @@ propose_budget(RpcCall *call, Bytes user, Bytes prefix, const uint64_t limits[BU
 						 .name_length = (uint32_t) name.length};
 
 	if ((user.length > 0) == (prefix.length > 0))
-		return call_answer_failure(call, INVALID_ARGUMENT,
+		return call_answer_failure(call, GRPC_INVALID_ARGUMENT,
 								   "rusd: a budget needs either a user or a prefix");
 	if (name.length > BUDGET_NAME_MAX)
-		return call_answer_failure(call, INVALID_ARGUMENT,
+		return call_answer_failure(call, GRPC_INVALID_ARGUMENT,
 								   "rusd: the name of a budget has at most 256 bytes");
 	memcpy(entry.limits, limits, sizeof(entry.limits));
 	memcpy(body, &entry, sizeof(entry));
@@ -65,12 +63,12 @@ admin_budget_set(RpcCall *call)
 		has_any |= limits[i] != 0;
 		if (limits[i] != 0 && is_user_budget == (i == BUDGET_BYTES))
 			return call_answer_failure(
-				call, INVALID_ARGUMENT,
+				call, GRPC_INVALID_ARGUMENT,
 				"rusd: the budget was not set: use --bytes only with a prefix, and --writes, "
 				"--watches or --connections only with a user");
 	}
 	if (!has_any)
-		return call_answer_failure(call, INVALID_ARGUMENT, "rusd: the budget has no limit");
+		return call_answer_failure(call, GRPC_INVALID_ARGUMENT, "rusd: the budget has no limit");
 	return propose_budget(call, bytes_of_text(request->user), bytes_of_data(request->prefix),
 						  limits);
 }

@@ -303,7 +303,7 @@ remainder_name(const RpcCall *call)
 }
 
 static void
-offer_to_report(const RpcCall *call, uint64_t answered, int code)
+offer_to_report(const RpcCall *call, uint64_t answered, GrpcCode code)
 {
 	static const char *const names[] = {"room", "log", "quorum", "apply", "pages", "client"};
 	uint64_t took = call->rpc->now_ns - call->begun_ns;
@@ -401,7 +401,7 @@ slow_look(RpcCall *call)
 }
 
 void
-slow_look_gone(const RpcCall *call, int code)
+slow_look_gone(const RpcCall *call, GrpcCode code)
 {
 	const Rpc *rpc = call->rpc;
 	bool is_answered = call->times.answer_ns != 0;

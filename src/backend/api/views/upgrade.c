@@ -17,8 +17,6 @@
 #include "base/ipc/root.h"
 #include "base/utils/advice.h"
 
-#define FAILED_PRECONDITION 9 /* gRPC status code */
-
 static uint32_t
 cluster_level(const Rpc *rpc)
 {
@@ -103,7 +101,7 @@ admin_finish_upgrade(RpcCall *call)
 			"at its current feature level: start or upgrade the members that `%s` names, then "
 			"retry",
 			advice_online(ADVICE_BUFFER, "endpoint status", NULL));
-		return call_answer_failure(call, FAILED_PRECONDITION, refusal);
+		return call_answer_failure(call, GRPC_FAILED_PRECONDITION, refusal);
 	}
 	call->on_reply = raise_replied;
 	return ask(call, QUESTION_RAISE_LEVEL, 0);

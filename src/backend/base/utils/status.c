@@ -10,13 +10,13 @@
 
 typedef struct StatusInfo
 {
-	int code;
+	GrpcCode code;
 	const char *name;
 	const char *text;
 } StatusInfo;
 
 static const StatusInfo infos[] = {
-	{0, "OK", "OK"},
+	{GRPC_OK, "OK", "OK"},
 #define RUSD_STATUS(symbol, code, text) {code, #symbol, text},
 #include "base/utils/errlist.h"
 #undef RUSD_STATUS
@@ -31,10 +31,12 @@ static const char *const grpc_codes[] = {
 	"DataLoss", "Unauthenticated",
 };
 
+StaticAssert(lengthof(grpc_codes) == GRPC_CODES, "one name for each code");
+
 static const StatusInfo *
 info_of(Status status)
 {
-	static const StatusInfo unknown = {2, "UNKNOWN", "unknown status"};
+	static const StatusInfo unknown = {GRPC_UNKNOWN, "UNKNOWN", "unknown status"};
 
 	return (unsigned) status < RUSD_STATUS_COUNT ? &infos[status] : &unknown;
 }
@@ -45,7 +47,7 @@ status_text(Status status)
 	return info_of(status)->text;
 }
 
-int
+GrpcCode
 status_grpc_code(Status status)
 {
 	return info_of(status)->code;
@@ -58,8 +60,8 @@ status_name(Status status)
 }
 
 const char *
-grpc_code_name(int code)
+grpc_code_name(GrpcCode code)
 {
-	Assert(code >= 0 && (size_t) code < lengthof(grpc_codes));
+	Assert(code >= 0 && code < GRPC_CODES);
 	return grpc_codes[code];
 }

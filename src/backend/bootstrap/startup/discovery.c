@@ -210,9 +210,6 @@ discover_initial_cluster(void)
 
 /* The pause after all servers were asked in vain. */
 #define PAUSE_MS 1000
-/* Status codes of gRPC that Authenticate returns. */
-#define CODE_WRONG_PASSWORD 3
-#define CODE_NO_AUTHENTICATION 9
 
 static struct
 {
@@ -288,7 +285,7 @@ registry_kv_tell(const char *why)
 }
 
 static Status
-ask_once(const char *path, const ProtobufCMessage *request, Bytes *answer, int *code,
+ask_once(const char *path, const ProtobufCMessage *request, Bytes *answer, GrpcCode *code,
 		 char error[PEER_ERROR_SIZE])
 {
 	uint8_t *buffer = malloc(protobuf_c_message_get_packed_size(request));
@@ -321,7 +318,7 @@ log_in(char error[PEER_ERROR_SIZE])
 	Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
 	Etcdserverpb__AuthenticateResponse *response;
 	Bytes answer;
-	int code;
+	GrpcCode code;
 	static char name[1024];
 	char *colon;
 
@@ -341,9 +338,9 @@ log_in(char error[PEER_ERROR_SIZE])
 	while (ask_once("/etcdserverpb.Auth/Authenticate", &request.base, &answer, &code, error) !=
 		   RUSD_OK)
 	{
-		if (code == CODE_NO_AUTHENTICATION)
+		if (code == GRPC_FAILED_PRECONDITION)
 			return RUSD_OK;
-		if (code == CODE_WRONG_PASSWORD)
+		if (code == GRPC_INVALID_ARGUMENT)
 			return RUSD_INVALID;
 		registry_kv_tell(error);
 		registry_kv_go_on();
@@ -364,7 +361,7 @@ registry_kv_ask(const char *path, const ProtobufCMessage *request)
 {
 	char error[PEER_ERROR_SIZE];
 	Bytes answer;
-	int code;
+	GrpcCode code;
 
 	while (ask_once(path, request, &answer, &code, error) != RUSD_OK)
 	{

@@ -93,7 +93,6 @@ badge_is_authentic(const AuditBadge *badge)
  * trusted, and only after verification.
  */
 
-#define LAST_GRPC_CODE 16
 #define FIELDS_MAX 20
 
 /* Buffer for a text as it appears in a line.  Base64 is the longest encoding. */
@@ -161,7 +160,7 @@ format_record(const AuditBadge *badge, const AuditRecord *record, const uint8_t 
 	if (record->revision != 0)
 		add_field(&line, LOG_INTEGER("revision", record->revision));
 	if (*badge->connection != '\0')
-		add_field(&line, LOG_TEXT("result", grpc_code_name(Min(record->code, LAST_GRPC_CODE))));
+		add_field(&line, LOG_TEXT("result", grpc_code_name(Min(record->code, GRPC_CODES - 1))));
 	if (record->lost != 0)
 		add_field(&line, LOG_UNSIGNED("lost-lines", record->lost));
 	/* The texts come last, because a client can make them too long to fit in the line. */

@@ -263,8 +263,8 @@ grpc_header(NetStream *stream, nghttp2_rcbuf *name, nghttp2_rcbuf *value)
 
 /* The error text is `before`, then the value in quotes as Go's %q shows it, then `after`. */
 static void
-fail_quoted(NetStream *stream, const char *http_status, int code, const char *before, Bytes quoted,
-			const char *after)
+fail_quoted(NetStream *stream, const char *http_status, GrpcCode code, const char *before,
+			Bytes quoted, const char *after)
 {
 	char text[1024];
 	size_t used = (size_t) snprintf(text, sizeof(text), "%s\"", before);
@@ -300,7 +300,7 @@ fail_timeout(NetStream *stream, GrpcTimeout problem)
 	/* Go's error shows the number without its unit. */
 	if (problem == GRPC_TIMEOUT_DIGITS)
 		text.length--;
-	fail_quoted(stream, "400", CODE_INTERNAL, texts[problem], text,
+	fail_quoted(stream, "400", GRPC_INTERNAL, texts[problem], text,
 				problem == GRPC_TIMEOUT_DIGITS ? ": invalid syntax" : "");
 }
 
@@ -316,7 +316,7 @@ refuse_method(NetStream *stream)
 		return false;
 	text = methods->unknown_method(methods->arg, stream->call.path, buffer, sizeof(buffer));
 	if (text != NULL)
-		grpc_fail(stream, "200", CODE_UNIMPLEMENTED, text, strlen(text));
+		grpc_fail(stream, "200", GRPC_UNIMPLEMENTED, text, strlen(text));
 	return text != NULL;
 }
 
@@ -341,7 +341,7 @@ check_host(NetStream *stream)
 			"num values of :authority: %u, num values of host: %u, both must only have 1 value as "
 			"per HTTP/2 spec",
 			authorities, stream->hosts);
-	grpc_fail(stream, "400", CODE_INTERNAL, text, strlen(text));
+	grpc_fail(stream, "400", GRPC_INTERNAL, text, strlen(text));
 	return false;
 }
 
@@ -352,7 +352,7 @@ check_request(NetStream *stream)
 
 	if (!stream->method_is_post)
 	{
-		fail_quoted(stream, "405", CODE_INTERNAL, "Received a HEADERS frame with :method ",
+		fail_quoted(stream, "405", GRPC_INTERNAL, "Received a HEADERS frame with :method ",
 					stream->method, " which should be POST");
 		return false;
 	}
@@ -363,7 +363,7 @@ check_request(NetStream *stream)
 	stream->gzip = bytes_are(encoding, "gzip");
 	if (!stream->gzip)
 	{
-		fail_quoted(stream, "200", CODE_UNIMPLEMENTED,
+		fail_quoted(stream, "200", GRPC_UNIMPLEMENTED,
 					"grpc: Decompressor is not installed for grpc-encoding ", encoding, "");
 		return false;
 	}
@@ -396,7 +396,7 @@ grpc_headers_done(NetStream *stream)
 		if (stream->is_http)
 			stream_mark_long_lived(stream);
 		else if (!grpc_refuse_origin(stream))
-			fail_quoted(stream, "415", CODE_INVALID_ARGUMENT, "invalid gRPC request content-type ",
+			fail_quoted(stream, "415", GRPC_INVALID_ARGUMENT, "invalid gRPC request content-type ",
 						stream->content_type, "");
 		return;
 	}

@@ -30,7 +30,7 @@
 static void
 refuse_memory(NetStream *stream)
 {
-	grpc_refuse(stream, stream->request_stream ? CODE_UNAVAILABLE : CODE_RESOURCE_EXHAUSTED,
+	grpc_refuse(stream, stream->request_stream ? GRPC_UNAVAILABLE : GRPC_RESOURCE_EXHAUSTED,
 				status_text(RUSD_MEMORY_EXCEEDED));
 }
 
@@ -44,16 +44,16 @@ refuse_prefix(NetStream *stream, uint32_t length)
 	{
 		snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %u)", length,
 				 max);
-		grpc_refuse(stream, CODE_RESOURCE_EXHAUSTED, text);
+		grpc_refuse(stream, GRPC_RESOURCE_EXHAUSTED, text);
 	}
 	else if (stream->prefix[0] == 1)
-		grpc_refuse(stream, CODE_INTERNAL,
+		grpc_refuse(stream, GRPC_INTERNAL,
 					"grpc: compressed flag set with identity or empty encoding");
 	else
 	{
 		snprintf(text, sizeof(text), "grpc: received unexpected payload format %u",
 				 stream->prefix[0]);
-		grpc_refuse(stream, CODE_INTERNAL, text);
+		grpc_refuse(stream, GRPC_INTERNAL, text);
 	}
 }
 
@@ -138,11 +138,11 @@ decompress_message(NetStream *stream)
 		case RUSD_AGAIN:
 			snprintf(text, sizeof(text),
 					 "grpc: received message after decompression larger than max %u", max);
-			grpc_refuse(stream, CODE_RESOURCE_EXHAUSTED, text);
+			grpc_refuse(stream, GRPC_RESOURCE_EXHAUSTED, text);
 			return false;
 		case RUSD_INVALID:
 			snprintf(text, sizeof(text), "grpc: failed to read decompressed data: %s", error);
-			grpc_refuse(stream, CODE_INTERNAL, text);
+			grpc_refuse(stream, GRPC_INTERNAL, text);
 			return false;
 		default:
 			refuse_memory(stream);
@@ -170,7 +170,7 @@ take_one(NetStream *stream, const uint8_t *data, size_t length)
 
 		if (stream->message_complete)
 		{
-			grpc_refuse(stream, CODE_INTERNAL,
+			grpc_refuse(stream, GRPC_INTERNAL,
 						"cardinality violation: received multiple request messages for "
 						"non-client-streaming RPC");
 			return;
@@ -189,15 +189,15 @@ end_of_one(NetStream *stream)
 	{
 		if (stream->prefix_have == 0)
 			grpc_refuse(
-				stream, CODE_INTERNAL,
+				stream, GRPC_INTERNAL,
 				"cardinality violation: received no request message from non-client-streaming RPC");
 		else
-			grpc_refuse(stream, CODE_UNKNOWN, "unexpected EOF");
+			grpc_refuse(stream, GRPC_UNKNOWN, "unexpected EOF");
 		return;
 	}
 	if (unlikely(stream->call.deadline_ns <= stream->session->now_ns))
 	{
-		grpc_refuse(stream, CODE_DEADLINE_EXCEEDED, status_text(RUSD_DEADLINE_EXCEEDED));
+		grpc_refuse(stream, GRPC_DEADLINE_EXCEEDED, status_text(RUSD_DEADLINE_EXCEEDED));
 		return;
 	}
 	if (finish_message(stream))
@@ -211,7 +211,7 @@ grpc_begin_requests(NetStream *stream)
 {
 	if (stream->call.deadline_ns <= stream->session->now_ns)
 	{
-		grpc_refuse(stream, CODE_DEADLINE_EXCEEDED, status_text(RUSD_DEADLINE_EXCEEDED));
+		grpc_refuse(stream, GRPC_DEADLINE_EXCEEDED, status_text(RUSD_DEADLINE_EXCEEDED));
 		return;
 	}
 	stream->requests = &stream->requests_room;
@@ -224,7 +224,7 @@ end_of_requests(NetStream *stream)
 {
 	if (stream->prefix_have == GRPC_PREFIX_BYTES)
 	{
-		grpc_refuse(stream, CODE_INTERNAL, "unexpected EOF");
+		grpc_refuse(stream, GRPC_INTERNAL, "unexpected EOF");
 		return;
 	}
 	stream->requests->asked = false;

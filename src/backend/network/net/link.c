@@ -40,15 +40,6 @@
  * them.
  */
 #define UNTAKEN_MAX 1000
-/* Status codes of gRPC. */
-#define CODE_CANCELLED 1
-#define CODE_UNKNOWN 2
-#define CODE_PERMISSION_DENIED 7
-#define CODE_RESOURCE_EXHAUSTED 8
-#define CODE_UNIMPLEMENTED 12
-#define CODE_INTERNAL 13
-#define CODE_UNAVAILABLE 14
-#define CODE_UNAUTHENTICATED 16
 
 #define FRAME_MAX (256 * 1024)
 #define FIELD_TEXT_MAX 1024
@@ -69,8 +60,8 @@ struct LinkCall
 	bool is_deferred; /* nghttp2 has found the queue empty, and must be told of new data */
 	bool is_finished; /* the stream ends when the queue is empty */
 	int http_status;
-	int grpc_code; /* -1 until there is a status */
-	char *text;    /* the message of that status, or NULL */
+	GrpcCode grpc_code; /* -1 until there is a status */
+	char *text;         /* the message of that status, or NULL */
 	/* A link's own stream does not use the rest. */
 	ByteQueue responses;
 	size_t withheld; /* received bytes that still count against the window */
@@ -327,7 +318,7 @@ net_link_written(NetLink *link, size_t length)
 /* ---- the results of calls ---- */
 
 void
-link_call_fail(LinkCall *call, int code, const char *format, ...)
+link_call_fail(LinkCall *call, GrpcCode code, const char *format, ...)
 {
 	va_list args;
 
@@ -353,22 +344,22 @@ call_end(LinkCall *call, uint32_t reset)
 		call->has_ended = true;
 	else if (status != 0 && status != 200)
 		link_call_fail(call,
-					   status == 400                                       ? CODE_INTERNAL
-					   : status == 401                                     ? CODE_UNAUTHENTICATED
-					   : status == 403                                     ? CODE_PERMISSION_DENIED
-					   : status == 404                                     ? CODE_UNIMPLEMENTED
-					   : status == 429 || (status >= 502 && status <= 504) ? CODE_UNAVAILABLE
-																		   : CODE_UNKNOWN,
+					   status == 400                                       ? GRPC_INTERNAL
+					   : status == 401                                     ? GRPC_UNAUTHENTICATED
+					   : status == 403                                     ? GRPC_PERMISSION_DENIED
+					   : status == 404                                     ? GRPC_UNIMPLEMENTED
+					   : status == 429 || (status >= 502 && status <= 504) ? GRPC_UNAVAILABLE
+																		   : GRPC_UNKNOWN,
 					   "%s returned HTTP status %d: it is a proxy or not an etcd API server",
 					   call->link->authority, status);
 	else
 	{
 		link_call_fail(call,
-					   reset == NGHTTP2_REFUSED_STREAM        ? CODE_UNAVAILABLE
-					   : reset == NGHTTP2_CANCEL              ? CODE_CANCELLED
-					   : reset == NGHTTP2_ENHANCE_YOUR_CALM   ? CODE_RESOURCE_EXHAUSTED
-					   : reset == NGHTTP2_INADEQUATE_SECURITY ? CODE_PERMISSION_DENIED
-															  : CODE_INTERNAL,
+					   reset == NGHTTP2_REFUSED_STREAM        ? GRPC_UNAVAILABLE
+					   : reset == NGHTTP2_CANCEL              ? GRPC_CANCELLED
+					   : reset == NGHTTP2_ENHANCE_YOUR_CALM   ? GRPC_RESOURCE_EXHAUSTED
+					   : reset == NGHTTP2_INADEQUATE_SECURITY ? GRPC_PERMISSION_DENIED
+															  : GRPC_INTERNAL,
 					   "stream ended by the server (%s)", nghttp2_http2_strerror(reset));
 		/* The responses that came before the reset are valid. */
 		call->has_failed = false;
@@ -396,9 +387,9 @@ call_buffer_data(LinkCall *call, const uint8_t *data, size_t length)
 	if (call->has_ended || length == 0)
 		return;
 	if (queue_length(&call->responses) + length > limit)
-		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "response is too long");
+		link_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "response is too long");
 	else if ((space = queue_extend(&call->responses, length)) == NULL)
-		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "out of memory for the response");
+		link_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "out of memory for the response");
 	else
 		memcpy(space, data, length);
 }
@@ -476,7 +467,7 @@ link_on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint8_t *n
 }
 
 static void
-end_link(NetLink *link, int code, const char *text)
+end_link(NetLink *link, GrpcCode code, const char *text)
 {
 	if (link->has_ended)
 		return;
@@ -496,12 +487,12 @@ headers_done(NetLink *link)
 		return;
 	if (link->has_origin)
 	{
-		net_link_refuse(link, CODE_PERMISSION_DENIED, "a peer link cannot have an Origin");
+		net_link_refuse(link, GRPC_PERMISSION_DENIED, "a peer link cannot have an Origin");
 		return;
 	}
 	if (link->dials && link->own.http_status != 200)
 	{
-		end_link(link, CODE_UNKNOWN, "response is not gRPC");
+		end_link(link, GRPC_UNKNOWN, "response is not gRPC");
 		return;
 	}
 	link->is_open = true;
@@ -524,11 +515,11 @@ link_on_frame_recv(nghttp2_session *ng, const nghttp2_frame *frame, void *arg)
 	if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK))
 		memcpy(&link->answered, frame->ping.opaque_data, sizeof(link->answered));
 	if (frame->hd.type == NGHTTP2_GOAWAY)
-		end_link(link, CODE_UNAVAILABLE, "remote side sent GOAWAY");
+		end_link(link, GRPC_UNAVAILABLE, "remote side sent GOAWAY");
 	if (call == &link->own && frame->hd.type == NGHTTP2_HEADERS)
 		headers_done(link);
 	if (call == &link->own && is_last)
-		end_link(link, CODE_UNAVAILABLE, "remote side closed the stream");
+		end_link(link, GRPC_UNAVAILABLE, "remote side closed the stream");
 	else if (call != NULL && is_last)
 		call_end(call, NGHTTP2_NO_ERROR);
 	return 0;
@@ -617,7 +608,7 @@ link_on_stream_close(nghttp2_session *ng, int32_t stream_id, uint32_t error_code
 
 	(void) ng;
 	if (call == &link->own)
-		end_link(link, CODE_UNAVAILABLE, nghttp2_http2_strerror(error_code));
+		end_link(link, GRPC_UNAVAILABLE, nghttp2_http2_strerror(error_code));
 	else if (call != NULL)
 	{
 		call_end(call, error_code);
@@ -780,11 +771,11 @@ net_link_accept(NetLink *link, const NetLinkField *fields, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 		headers[2 + i] = field(fields[i].name, fields[i].value);
 	if (nghttp2_submit_response(link->ng, link->own.id, headers, 2 + count, &provider) != 0)
-		end_link(link, CODE_UNKNOWN, "no memory");
+		end_link(link, GRPC_UNKNOWN, "no memory");
 }
 
 void
-net_link_refuse(NetLink *link, int grpc_code, const char *text)
+net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text)
 {
 	char code[8], encoded[FIELD_TEXT_MAX];
 	nghttp2_nv headers[4] = {field(":status", link->has_origin ? "403" : "200"),
@@ -882,7 +873,7 @@ link_call_open(NetLink *link, const char *path, const NetLinkField *fields, uint
 	id = submit_request(link, link->authority, path, fields, count, call);
 	*call = (LinkCall){.link = link, .id = Max(id, 0), .grpc_code = -1};
 	if (id < 0)
-		link_call_fail(call, CODE_UNAVAILABLE, "HTTP/2: %s", nghttp2_strerror(id));
+		link_call_fail(call, GRPC_UNAVAILABLE, "HTTP/2: %s", nghttp2_strerror(id));
 	return call;
 }
 
@@ -893,7 +884,7 @@ link_call_append(LinkCall *call, size_t length)
 	uint8_t *space = fits ? append_message(call, length) : NULL;
 
 	if (space == NULL)
-		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "request of %zu bytes is too large", length);
+		link_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "request of %zu bytes is too large", length);
 	return space;
 }
 
@@ -918,9 +909,9 @@ link_call_next(LinkCall *call, Bytes *message)
 	*message = (Bytes){prefix + GRPC_PREFIX_BYTES, grpc_prefix_length(prefix)};
 	call->responses.begin += GRPC_PREFIX_BYTES + message->length;
 	if (prefix[0] != 0)
-		link_call_fail(call, CODE_INTERNAL, "the response is compressed, which was not requested");
+		link_call_fail(call, GRPC_INTERNAL, "the response is compressed, which was not requested");
 	else if (call_open_window(call) != 0)
-		link_call_fail(call, CODE_RESOURCE_EXHAUSTED, "out of memory");
+		link_call_fail(call, GRPC_RESOURCE_EXHAUSTED, "out of memory");
 	return prefix[0] == 0;
 }
 

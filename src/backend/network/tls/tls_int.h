@@ -59,8 +59,8 @@ struct TlsContext
 /* Returns a context without credentials, or NULL. */
 extern TlsContext *tls_context_new(const TlsOptions *options);
 /* Completes a context once its credentials are loaded. */
-must_check extern Status tls_context_configure(const TlsOptions *options, TlsContext *context,
-											   char *message, size_t size);
+extern Status tls_context_configure(const TlsOptions *options, TlsContext *context, char *message,
+									size_t size);
 
 /* ---- pem.c ---- */
 typedef struct PemReader
@@ -104,22 +104,20 @@ extern void tls_pipes_keep(const TlsOptions *options);
 
 /* ---- files.c.  These append to `message` like the functions of tls/keys.h, but never block ---- */
 /* Reads a certificate and its chain. */
-must_check extern Status tls_load_certificates(const char *path, STACK_OF(X509) * *result,
-											   char *message, size_t size);
-must_check extern Status tls_load_pair_key(const char *path, EVP_PKEY **result, char *message,
-										   size_t size);
-must_check extern Status tls_load_cas(const char *path, STACK_OF(X509) * *result, char *message,
-									  size_t size);
+extern Status tls_load_certificates(const char *path, STACK_OF(X509) * *result, char *message,
+									size_t size);
+extern Status tls_load_pair_key(const char *path, EVP_PKEY **result, char *message, size_t size);
+extern Status tls_load_cas(const char *path, STACK_OF(X509) * *result, char *message, size_t size);
 /* Also sorts the lists.  Otherwise every process would have to sort them at its first search. */
-must_check extern Status tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result,
-									   char *message, size_t size);
+extern Status tls_load_crls(const char *path, STACK_OF(X509_CRL) * *result, char *message,
+							size_t size);
 /* Returns NULL if there is no memory. */
 extern STACK_OF(X509) * tls_load_system_cas(void);
 
 /* ---- secret.c ---- */
 /* Sets the key, the certificate and `trusted`.  Appends to `message` on failure. */
-must_check extern Status tls_derive_identity(const char *path, TlsContext *context, char *message,
-											 size_t size);
+extern Status tls_derive_identity(const char *path, TlsContext *context, char *message,
+								  size_t size);
 
 /* ---- library.c ---- */
 /* Returns the reason of the oldest error in OpenSSL's queue, and empties the queue. */
@@ -140,13 +138,13 @@ extern TlsContext *tls_context_import(const TlsOptions *options, int file);
 
 /* ---- trust.c ---- */
 /* Without CRLs of its own, `context` gets the serial numbers of `previous`, which may be NULL. */
-must_check extern Status trust_pack(TlsContext *context, const TlsContext *previous);
+extern Status trust_pack(TlsContext *context, const TlsContext *previous);
 /* Replaces next->trusted with the CAs in the image of `current`. */
-must_check extern Status trust_copy_cas(const TlsContext *current, TlsContext *next);
+extern Status trust_copy_cas(const TlsContext *current, TlsContext *next);
 /* A process must call this for a new context before it forks. */
 extern void trust_free_parsed(TlsContext *context);
 /* Prepares ssl_context for verification.  `advertises`: clients are sent the names of the CAs. */
-must_check extern Status trust_install(TlsContext *context, bool advertises);
+extern Status trust_install(TlsContext *context, bool advertises);
 /* Adds the CAs that this verification can need to the store.  If this fails, reject the peer. */
 must_check extern bool trust_prepare(TlsContext *context, X509_STORE_CTX *request);
 /* Empties the store if it has grown too large.  No verification may be in progress. */
@@ -188,7 +186,7 @@ extern const char *tls_renewal_defect(const TlsContext *current, TlsContext *nex
 extern const char *tls_certificate_defect(TlsContext *context, uint32_t usage,
 										  const char *const *hosts);
 /* Gives `next`, which has made no handshake, the certificate and key of `current`. */
-must_check extern Status tls_renewal_undo(const TlsContext *current, TlsContext *next);
+extern Status tls_renewal_undo(const TlsContext *current, TlsContext *next);
 
 /* ---- certificate.c ---- */
 #define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX})

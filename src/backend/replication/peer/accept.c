@@ -55,8 +55,6 @@
 /* The beginning of HTTP/2's preface.  It is as long as PEER_LOAN_MAGIC. */
 #define HTTP2_PREFACE "PRI "
 #define FIRST_BYTES 4
-#define CODE_INVALID_ARGUMENT 3
-#define CODE_UNIMPLEMENTED 12
 
 /* A received message that waits for space in the ring. */
 typedef struct QueuedMessage
@@ -158,7 +156,7 @@ hear_speech(Stream *stream)
 /* ---- accepting a link ------------------------------------------------------------------------ */
 
 static void
-peer_accept_refuse(Acceptor *acceptor, int code, const char *why)
+peer_accept_refuse(Acceptor *acceptor, GrpcCode code, const char *why)
 {
 	const PeerHello *hello = &acceptor->hello;
 
@@ -234,7 +232,7 @@ peer_accept_judge(Acceptor *acceptor)
 {
 	const HistoryIdentity *other = &acceptor->hello.identity;
 	HistoryIdentity own;
-	int code;
+	GrpcCode code;
 
 	if (!identity_read(my_shm, &own))
 		return;
@@ -284,13 +282,13 @@ peer_accept_on_open(void *arg, const char *path, const NetLinkField *fields, uin
 	acceptor->is_control = strcmp(path, PEER_PATH_CONTROL) == 0;
 	if (!acceptor->is_control && !acceptor->serves && strcmp(path, PEER_PATH_ENTRIES) != 0)
 	{
-		peer_accept_refuse(acceptor, CODE_UNIMPLEMENTED,
+		peer_accept_refuse(acceptor, GRPC_UNIMPLEMENTED,
 						   "this port is for members, clients are served at another one");
 		return;
 	}
 	if (peer_hello_read(fields, count, hello) != RUSD_OK)
 	{
-		peer_accept_refuse(acceptor, CODE_INVALID_ARGUMENT,
+		peer_accept_refuse(acceptor, GRPC_INVALID_ARGUMENT,
 						   "the connection does not say which member it comes from");
 		return;
 	}
@@ -410,7 +408,7 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 }
 
 static void
-peer_accept_on_end(void *arg, int grpc_code, const char *text)
+peer_accept_on_end(void *arg, GrpcCode grpc_code, const char *text)
 {
 	Acceptor *acceptor = arg;
 

@@ -168,7 +168,7 @@ wait_for_identity(HistoryIdentity *identity)
 }
 
 bool
-peer_history_differs(const PeerWire *wire, int grpc_code, const char *text)
+peer_history_differs(const PeerWire *wire, GrpcCode grpc_code, const char *text)
 {
 	/* The peer may have read the hello late, when the untagged term in it was out of date. */
 	return grpc_code == PEER_CODE_HISTORY && strcmp(text, peer_standing_text(grpc_code)) == 0 &&

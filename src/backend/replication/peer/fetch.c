@@ -53,7 +53,7 @@ typedef struct Fetch
 	bool is_whole;          /* the state is complete and durable */
 	bool is_open;           /* the other side has accepted the stream */
 	bool has_ended;
-	int end_code; /* the gRPC code with which the stream has ended */
+	GrpcCode end_code; /* the gRPC code with which the stream has ended */
 	char reason[256];
 	/* InstallOrder.count before raft got the report.  It rises if raft orders the installation. */
 	uint64_t orders;
@@ -180,7 +180,7 @@ peer_fetch_on_message(void *arg, const uint8_t *data, size_t length)
 }
 
 static void
-peer_fetch_on_end(void *arg, int grpc_code, const char *text)
+peer_fetch_on_end(void *arg, GrpcCode grpc_code, const char *text)
 {
 	Fetch *fetch = arg;
 

@@ -36,7 +36,7 @@ typedef struct Request
 	ProbeOutcome outcome;
 	/* The results of a gRPC call. */
 	Bytes response;
-	int code;
+	GrpcCode code;
 } Request;
 
 /* Tries the URL's addresses in turn until one succeeds.  Otherwise reports the strongest failure. */
@@ -242,7 +242,7 @@ perform_grpc(Request *request, const char *authority)
 
 Status
 peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call, Bytes *response,
-		  int *code, char error[PEER_ERROR_SIZE])
+		  GrpcCode *code, char error[PEER_ERROR_SIZE])
 {
 	Request request = {.protocol = "h2",
 					   .connect_timeout_ms = call->connect_limit_ms,

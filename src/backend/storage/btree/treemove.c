@@ -196,7 +196,7 @@ move_chain(TreeWriter *writer, uint64_t *page, uint64_t *birth, uint64_t length,
 		return RUSD_NO_MEMORY;
 	status = chain_read(&writer->access, old_page, old_birth, bytes, length);
 	if (status == RUSD_OK)
-		status = chain_write(writer, (Bytes){bytes, length}, page, birth);
+		chain_write(writer, (Bytes){bytes, length}, page, birth);
 	free(bytes);
 	if (status == RUSD_OK)
 		status = chain_free(writer, old_page, old_birth, length);

@@ -235,7 +235,7 @@ replicate_step(void)
 	ProtobufCMessage *response = rpc_next_message(source.watch);
 	const void *mark = ctl_mark();
 	const char *why;
-	int code;
+	GrpcCode code;
 
 	if (response != NULL)
 	{

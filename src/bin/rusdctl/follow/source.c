@@ -275,7 +275,7 @@ source_users(CopiedUsers copied)
 	Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
 	const Etcdserverpb__AuthStatusResponse *reply = source_call(&auth_status_method, &request.base);
 
-	if (reply == NULL && source.error.code == RPC_UNIMPLEMENTED)
+	if (reply == NULL && source.error.code == GRPC_UNIMPLEMENTED)
 		ctl_fail(EXIT_ERROR, "the old cluster must run etcd 3.5 or newer, or rusd: upgrade it "
 							 "first, or restore a snapshot of it");
 	if (reply != NULL && reply->authrevision < copied.revision)
@@ -362,7 +362,7 @@ follow_hash_end(Client *client, Rpc *call, const char **why)
 {
 	struct pollfd interrupt = {.fd = interrupt_fd(), .events = POLLIN};
 	ProtobufCMessage *response;
-	int code;
+	GrpcCode code;
 
 	while ((response = rpc_next_message(call)) == NULL && !rpc_ended(call, &code, why))
 	{

@@ -105,7 +105,7 @@ live_call(Live *live, const RpcMethod *method, const ProtobufCMessage *request, 
 	CtlError error;
 
 	if ((*reply = failover_call(&live->failover, method, request, deadline, &error)) != NULL)
-		return RPC_OK;
+		return GRPC_OK;
 	(void) live_fail(live, error.exit_status, "%s", error.text);
 	return error.code;
 }
@@ -130,7 +130,7 @@ live_connect(Live *live, const Selection *selection, int64_t deadline)
 	const Etcdserverpb__ResponseHeader *header;
 	void *reply;
 
-	if (live_read(live, selection, 0, deadline, &reply) != RPC_OK)
+	if (live_read(live, selection, 0, deadline, &reply) != GRPC_OK)
 		return false;
 	header = ((Etcdserverpb__RangeResponse *) reply)->header;
 	if (header == NULL)
@@ -277,7 +277,7 @@ ask_times(Live *live, size_t index, const Rusdpb__RevisionTimesRequest *request)
 	member->is_useless =
 		reply == NULL || reply->header == NULL || reply->header->cluster_id != live->cluster_id;
 	live->has_times |= !member->is_useless;
-	if (member->is_useless && error.code != RPC_UNIMPLEMENTED)
+	if (member->is_useless && error.code != GRPC_UNIMPLEMENTED)
 		ctl_complain("Warning: could not get times from %s: %s",
 					 index < ctl.endpoint_count ? ctl.endpoints[index] : printable(member->url),
 					 error.text);
@@ -406,7 +406,7 @@ changes_revision_at(uint64_t wall_ms, const char **why)
 
 	/* Unlike a Range, this linearizable read needs no permission. */
 	barrier.linearizable = true;
-	if (live_call(&live, &member_list_method, &barrier.base, deadline_in(1), &reply) != RPC_OK)
+	if (live_call(&live, &member_list_method, &barrier.base, deadline_in(1), &reply) != GRPC_OK)
 	{
 		live_end(&live);
 		ctl_fail(live.status, "%s", live.error);
@@ -648,7 +648,7 @@ scan_watch(Scan *scan)
 		ProtobufCMessage *message = rpc_next_message(stream);
 		const Etcdserverpb__WatchResponse *response = (Etcdserverpb__WatchResponse *) message;
 		const char *why;
-		int code;
+		GrpcCode code;
 
 		if (message != NULL)
 		{
@@ -713,7 +713,7 @@ live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach 
 	bool answers_early;
 	KeyChange first;
 	void *reply;
-	int code;
+	GrpcCode code;
 
 	if (!live_connect(live, &query->selections[0], deadline_in(1)))
 		return false;
@@ -734,7 +734,7 @@ live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach 
 		reach->last_revision = Min(reach->last_revision, query->until_revision);
 	reach->last_ms = change_at_revision(live, reach->last_revision, false).wall_ms;
 	code = live_read(live, &query->selections[0], 1, deadline_in(1), &reply);
-	if (code != RPC_OK && code != RPC_OUT_OF_RANGE)
+	if (code != GRPC_OK && code != GRPC_OUT_OF_RANGE)
 		return false;
 	answers_early = !live->has_times && has_early_progress(live);
 	for (size_t i = 0; i < query->selection_count; i++)
@@ -745,7 +745,7 @@ live_scan(Live *live, const ChangeQuery *query, ChangeOffer *offer, ChangeReach 
 					 .reach = reach,
 					 .selection = i,
 					 .position = Max(Min(after, reach->last_revision) + 1, reach->first_revision),
-					 .has_probed = code == RPC_OK || i > 0,
+					 .has_probed = code == GRPC_OK || i > 0,
 					 .answers_early = answers_early};
 
 		if (!scan_selection(&scan))

@@ -85,7 +85,7 @@ read_page(Etcdserverpb__RangeRequest *request, CtlError *error)
 			*error = (CtlError){.exit_status = EXIT_ERROR};
 			return is_same_cluster(reply->header, &error->text) ? reply : NULL;
 		}
-		if (cluster.failover.client == NULL || error->code != RPC_RESOURCE_EXHAUSTED ||
+		if (cluster.failover.client == NULL || error->code != GRPC_RESOURCE_EXHAUSTED ||
 			(request->limit <= 1 && cluster.has_huge_value))
 			return NULL;
 		/* Only a new connection gets another response_max. */
@@ -178,7 +178,7 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 
 			progress_end(&progress);
 			ctl_fail(EXIT_ERROR, "could not read revision %" PRId64 " (%s)%s", revision, error.text,
-					 error.code == RPC_OUT_OF_RANGE ? remedy : "");
+					 error.code == GRPC_OUT_OF_RANGE ? remedy : "");
 		}
 		for (size_t i = 0; i < reply->n_kvs; i++)
 		{
@@ -246,7 +246,7 @@ cluster_is_rusd(void)
 
 	/* This only reads the feature level.  Even a refusal shows that the server has the method. */
 	return ctl_try(cluster.failover.client, &upgrade_method, &request.base, &error) != NULL ||
-		   error.code != RPC_UNIMPLEMENTED;
+		   error.code != GRPC_UNIMPLEMENTED;
 }
 
 bool
@@ -256,7 +256,7 @@ cluster_allows_root_calls(void)
 	CtlError error;
 
 	return ctl_try(cluster.failover.client, &user_list_method, &request.base, &error) != NULL ||
-		   error.code != RPC_PERMISSION_DENIED;
+		   error.code != GRPC_PERMISSION_DENIED;
 }
 
 /* A missing key has the mod_revision 0. */
@@ -296,7 +296,7 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	response = ctl_try(cluster.failover.client, &txn_method, &request.base, &why);
 	*error = why.text;
 	/* Unknown may be a dropped proposal, or an applied write whose response was lost. */
-	if (response == NULL && (why.is_transient || why.code == RPC_UNKNOWN))
+	if (response == NULL && (why.is_transient || why.code == GRPC_UNKNOWN))
 	{
 		failover_drop(&cluster.failover, &why);
 		return WRITE_UNCERTAIN;
@@ -304,7 +304,7 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	if (response == NULL && why.status == RUSD_NOSPACE)
 		return WRITE_NO_SPACE;
 	if (response == NULL)
-		return why.code == RPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
+		return why.code == GRPC_INVALID_ARGUMENT ? WRITE_TOO_LARGE : WRITE_REFUSED;
 	if (!is_same_cluster(response->header, error))
 		return WRITE_MISROUTED;
 	*error = "other clients keep changing the keys";

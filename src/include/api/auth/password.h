@@ -61,15 +61,15 @@ typedef struct HashJob
 } HashJob;
 
 /* Makes the hasher of a backend.  Its thread calls wake() when a job is done. */
-must_check extern Status hasher_create(Shm *shm, uint32_t slot, void (*wake)(void *arg), void *arg,
-									   Hasher **result);
+extern Status hasher_create(Shm *shm, uint32_t slot, void (*wake)(void *arg), void *arg,
+							Hasher **result);
 /* Waits for the password that is being hashed.  A process that ends need not call this. */
 extern void hasher_destroy(Hasher *hasher);
 /*
  * The job belongs to the hasher until hasher_next() returns it.  Returns RUSD_AGAIN if the queue is
  * full.
  */
-must_check extern Status hasher_begin(Hasher *hasher, HashJob *job);
+extern Status hasher_begin(Hasher *hasher, HashJob *job);
 /*
  * Cancels a job.  hasher_next() still returns the job.  If the hashing has already begun, it
  * returns the job only when the hashing has ended.
@@ -96,9 +96,8 @@ extern bool hasher_is_idle(const Hasher *hasher);
  * `salt` must be different for each password.  But for the same entry, all members must pass the
  * same salt, because their states must be equal.  Returns RUSD_INVALID if `encoded` is not a hash.
  */
-must_check extern Status password_of_log(const char *password, const char *encoded,
-										 const char salt[PASSWORD_SALT_BYTES],
-										 char hash[PASSWORD_HASH_BYTES]);
+extern Status password_of_log(const char *password, const char *encoded,
+							  const char salt[PASSWORD_SALT_BYTES], char hash[PASSWORD_HASH_BYTES]);
 
 /* Returns --bcrypt-cost, or the default if that is out of range (AUTH-12). */
 extern int password_cost(void);

@@ -21,7 +21,7 @@ typedef enum TokenKind
 #define SIMPLE_TOKEN_BYTES (TOKEN_LETTERS + 1 + 20 + 1)
 
 /* Call this before the first fork: backends inherit the keys.  On failure the log says why. */
-must_check extern Status tokens_configure(void);
+extern Status tokens_configure(void);
 /* Erases the key.  Call this in a process that neither issues nor checks tokens. */
 extern void tokens_forget_key(void);
 extern TokenKind tokens_kind(void);
@@ -29,7 +29,7 @@ extern TokenKind tokens_kind(void);
 /* ---- simple ---- */
 /* How long an unused simple token stays valid: --auth-token-ttl, or the default. */
 extern uint64_t token_ttl_ns(void);
-must_check extern Status token_letters(char letters[TOKEN_LETTERS + 1]);
+extern Status token_letters(char letters[TOKEN_LETTERS + 1]);
 extern void token_digest(const char letters[TOKEN_LETTERS], uint8_t digest[TOKEN_DIGEST_BYTES]);
 /*
  * Does the text have the form of a simple token?  Such a token begins with TOKEN_LETTERS letters.

@@ -17,7 +17,7 @@ extern void trace_move(const RpcCall *call, CallStage stage, CallList list);
 /* The call has just left LIST_REPLY with this reply. */
 extern void trace_reply(const RpcCall *call, const Reply *reply);
 /* The client has gone.  `code` is the gRPC status of a call that has no complete answer. */
-extern void trace_end(const RpcCall *call, int code);
+extern void trace_end(const RpcCall *call, GrpcCode code);
 /* An operation in a stream ends.  The caller has set the record's operation, keys and numbers. */
 extern void trace_operation(const RpcCall *call, uint64_t start_ns, TraceRecord *record);
 

@@ -13,9 +13,9 @@
 /* Returns which kinds of calls --audit-log records, for Rpc.audited. */
 extern uint8_t audit_kinds(void);
 /* Audits a call that ends with the gRPC status `code`. */
-extern void audit_call(const RpcCall *call, int code);
+extern void audit_call(const RpcCall *call, GrpcCode code);
 /* Audits the creation of a watch on a stream. */
-extern void audit_watch(const RpcCall *call, Bytes key, Bytes range_end, int code);
+extern void audit_watch(const RpcCall *call, Bytes key, Bytes range_end, GrpcCode code);
 /* Returns RUSD_AUDIT_FAILS if the call must be refused, because the audit log cannot be written. */
 extern Status audit_allows(const RpcCall *call);
 
@@ -26,6 +26,6 @@ extern Status audit_allows(const RpcCall *call);
  * produced meanwhile.
  */
 extern void slow_look(RpcCall *call);
-extern void slow_look_gone(const RpcCall *call, int code);
+extern void slow_look_gone(const RpcCall *call, GrpcCode code);
 
 #endif /* VIEWS_VIEWS_H */

@@ -97,7 +97,6 @@ enum
 StaticAssert(PEER_COUNTER_COUNT <= PEER_COUNTERS, "counters of a member fit into a slot");
 
 /* Each method has CALL_COUNTERS counters.  They come after the counters of metriclist.h. */
-#define GRPC_CODES 17
 #define CALL_TIME_BOUNDS 11
 
 typedef enum CallCounter

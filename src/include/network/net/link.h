@@ -44,7 +44,7 @@ typedef struct NetLinkHandlers
 	/* A message has come.  `data` is aligned to 8 bytes and valid only during the call. */
 	void (*on_message)(void *arg, const uint8_t *data, size_t length);
 	/* No more messages will come.  `text` is the reason, in the words of the other side. */
-	void (*on_end)(void *arg, int grpc_code, const char *text);
+	void (*on_end)(void *arg, GrpcCode grpc_code, const char *text);
 } NetLinkHandlers;
 
 /* A message from the other side that is longer than message_max ends the connection. */
@@ -65,7 +65,7 @@ extern void net_link_destroy(NetLink *link);
 
 /* The accepting end must call one of these two functions, once, in on_open() or later. */
 extern void net_link_accept(NetLink *link, const NetLinkField *fields, uint32_t count);
-extern void net_link_refuse(NetLink *link, int grpc_code, const char *text);
+extern void net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text);
 
 /*
  * Takes bytes that have come from the socket.  After an error the caller must close the connection.
@@ -106,7 +106,7 @@ typedef struct LinkCall LinkCall;
 
 typedef struct LinkCallResult
 {
-	int code;         /* gRPC status */
+	GrpcCode code;    /* gRPC status */
 	const char *text; /* valid until link_call_close() */
 	bool is_reset;    /* the server has dropped the stream without a status */
 } LinkCallResult;
@@ -138,7 +138,8 @@ extern void link_call_finish(LinkCall *call);
 /* Takes the next response, if there is one.  It is valid until the next net_link_receive(). */
 extern bool link_call_next(LinkCall *call, Bytes *message);
 /* Ends the call with a local error and drops its unread responses.  The first such error stays. */
-printf_like(3, 4) extern void link_call_fail(LinkCall *call, int code, const char *format, ...);
+printf_like(3, 4) extern void link_call_fail(LinkCall *call, GrpcCode code, const char *format,
+											 ...);
 extern bool link_call_has_response(const LinkCall *call);
 /* Returns true, and sets *result, if the call has ended.  Responses may still be unread. */
 extern bool link_call_ended(const LinkCall *call, LinkCallResult *result);

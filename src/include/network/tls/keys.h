@@ -15,13 +15,10 @@
 typedef struct evp_pkey_st EVP_PKEY; /* OpenSSL's type */
 
 /* Reads a private key in PKCS#1, PKCS#8 or SEC1, without encryption. */
-must_check extern Status tls_load_key(const char *path, EVP_PKEY **result, char *message,
-									  size_t size);
+extern Status tls_load_key(const char *path, EVP_PKEY **result, char *message, size_t size);
 /* Reads a public key in PKIX or PKCS#1, or that of a certificate. */
-must_check extern Status tls_load_public_key(const char *path, EVP_PKEY **result, char *message,
-											 size_t size);
+extern Status tls_load_public_key(const char *path, EVP_PKEY **result, char *message, size_t size);
 /* Takes all bytes of the file as a secret for HMAC. */
-must_check extern Status tls_load_secret(const char *path, EVP_PKEY **result, char *message,
-										 size_t size);
+extern Status tls_load_secret(const char *path, EVP_PKEY **result, char *message, size_t size);
 
 #endif /* TLS_KEYS_H */

@@ -75,15 +75,15 @@ extern void stream_plain(Stream *stream, int socket);
  * listener.  Listeners that share a context must have different numbers, so that a session ticket
  * is valid only where it was issued.
  */
-must_check extern Status tls_accept(Stream *stream, TlsContext *context, int socket,
-									const char *remote, uint32_t listener);
+extern Status tls_accept(Stream *stream, TlsContext *context, int socket, const char *remote,
+						 uint32_t listener);
 
 /*
  * `host` is a name, or an address without brackets.  The server's certificate must name it.
  * `protocol` is "h2" or "http/1.1" (ALPN).
  */
-must_check extern Status tls_connect(Stream *stream, TlsContext *context, int socket,
-									 const char *host, const char *protocol);
+extern Status tls_connect(Stream *stream, TlsContext *context, int socket, const char *host,
+						  const char *protocol);
 
 /*
  * Returns RUSD_OK when the handshake is complete and the certificates are checked.  For a plain
@@ -94,7 +94,7 @@ must_check extern Status tls_connect(Stream *stream, TlsContext *context, int so
  * has closed it before it sent any byte.  RUSD_INVALID means that one side has refused the other,
  * and stream->error says why.
  */
-must_check extern Status stream_handshake(Stream *stream);
+extern Status stream_handshake(Stream *stream);
 
 /* Returns what both sides have agreed on by ALPN: "h2", "http/1.1", or "" for nothing. */
 extern const char *stream_protocol(const Stream *stream);

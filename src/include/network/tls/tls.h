@@ -70,15 +70,14 @@ extern void tls_options_use_secret(TlsOptions *options, const char *path);
  * Waits for those files that are pipes, and keeps their contents for all later contexts.  Calls
  * `announce`, unless it is NULL, before each wait.  On failure, `message` says why.
  */
-must_check extern Status tls_read_pipes(const TlsOptions *options,
-										void (*announce)(const char *path), char *message,
-										size_t size);
+extern Status tls_read_pipes(const TlsOptions *options, void (*announce)(const char *path),
+							 char *message, size_t size);
 /*
  * Never waits for a pipe.  On failure, `message` says in one line which file is bad and why.  On
  * success it is empty, or describes the malformed PEM blocks that were skipped.
  */
-must_check extern Status tls_context_create(const TlsOptions *options, TlsContext **result,
-											char *message, size_t message_size);
+extern Status tls_context_create(const TlsOptions *options, TlsContext **result, char *message,
+								 size_t message_size);
 
 /* The parts of a context that reload independently, as bits. */
 #define TLS_PART_IDENTITY 1U /* certificate and key */
@@ -99,8 +98,8 @@ typedef struct TlsReload
  * those with an unusable file, are copied from `current`.  If that is NULL, every part must load.
  * On failure, *result is NULL and all parts count as failed.
  */
-must_check extern Status tls_context_reload(const TlsOptions *options, const TlsContext *current,
-											uint32_t parts, TlsContext **result, TlsReload *reload);
+extern Status tls_context_reload(const TlsOptions *options, const TlsContext *current,
+								 uint32_t parts, TlsContext **result, TlsReload *reload);
 /* Identifies the context's certificate and chain.  `context` may be NULL. */
 extern uint64_t tls_context_fingerprint(const TlsContext *context);
 /*
@@ -111,7 +110,7 @@ extern uint64_t tls_context_fingerprint(const TlsContext *context);
  */
 extern void tls_context_forget_key(TlsContext *context);
 /* For a listening context: all earlier session tickets become invalid. */
-must_check extern Status tls_context_renew_tickets(TlsContext *context);
+extern Status tls_context_renew_tickets(TlsContext *context);
 /* Streams that were begun with the context stay usable.  NULL is allowed. */
 extern void tls_context_destroy(TlsContext *context);
 

@@ -19,8 +19,8 @@
 	"members, run rusdctl undo-takeover on the others, and replace the lost member in etcd"
 
 /* The caller syncs the directory. */
-must_check extern Status awaited_save(FileOps *fs, uint64_t origin);
+extern Status awaited_save(FileOps *fs, uint64_t origin);
 /* After recovery: sets NodeRecovered.awaited_origin, or removes the file if the data has arrived. */
-must_check extern Status awaited_load(Shm *shm, FileOps *fs);
+extern Status awaited_load(Shm *shm, FileOps *fs);
 
 #endif /* HISTORY_AWAITED_H */

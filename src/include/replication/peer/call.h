@@ -24,6 +24,6 @@ typedef struct PeerCall
  * Sets *code to the gRPC code of the server's error, or 0.
  */
 extern Status peer_call(const ConfigUrl *url, TlsContext *context, const PeerCall *call,
-						Bytes *response, int *code, char error[PEER_ERROR_SIZE]);
+						Bytes *response, GrpcCode *code, char error[PEER_ERROR_SIZE]);
 
 #endif /* PEER_CALL_H */

@@ -14,7 +14,7 @@ PYTEST = MAKEFLAGS= $(PYTHON) -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q)
 quick-programs: all unit-programs
 server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(BUILD)/test/unit/test_shellcommand $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
 test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,faults-build inject-simulators bench-programs)
+world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,inject-simulators bench-programs)
 large-programs: all $(BUILD)/test/bench/load
 .PHONY: quick-programs server-programs test-programs world-programs large-programs
 

@@ -582,7 +582,7 @@ void
 model_read(Model *model, Member *member, bool again)
 {
 	uint32_t place = again ? member->last_read : (member->last_read + 1) % READS;
-	RaftEvent event = {.kind = RAFT_READ, .read_id = again ? member->reads[place].id : 0};
+	RaftEvent event = {.kind = RAFT_READ};
 
 	member->last_read = place;
 	member->reads[place].needed = model->committed_count;
@@ -707,8 +707,7 @@ keep_record(Model *model, Witness *witness, const WitnessRequest *request)
 {
 	WitnessReply reply = {0};
 
-	if (request->replaces &&
-		(request->number == witness->stored.number || FAULT(witness_in_two_steps)))
+	if (request->replaces && request->number == witness->stored.number)
 	{
 		witness->stored.number++;
 		memcpy(witness->stored.text, request->text, sizeof(request->text));

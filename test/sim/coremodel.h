@@ -24,7 +24,6 @@
 
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "replication/raft/raft.h"
 #include "replication/witness/vote.h"
 #include "simrandom.h"

@@ -49,9 +49,3 @@ SIM_PROGRAMS := $(addprefix $(BUILD)/test/sim/,simulator archive_simulator test_
 inject-simulators: inject-build
 	+@$(if $(INJECT),,$(MAKE) --no-print-directory INJECT=1 $(SIM_PROGRAMS:$(BUILD)/%=$(BUILD)-inject/%))
 .PHONY: inject-simulators
-
-# The programs that catch mutations, in the build that has them.
-MUTATION_UNITS := $(sort $(shell sed -n 's/^[a-z_]* *\(test_[a-z_]*\):.*/\1/p' test/sim/mutations.txt))
-faults-build:
-	+@$(MAKE) --no-print-directory FAULTS=1 $(addprefix $(BUILD)-faults/test/,sim/simulator sim/archive_simulator sim/test_raft_core $(addprefix unit/,$(MUTATION_UNITS))) $(BUILD)-faults/rusd_mutant
-.PHONY: faults-build

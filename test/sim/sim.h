@@ -466,8 +466,7 @@ typedef struct SimWitness
 	uint64_t salt;    /* decides when nobody reaches it */
 	SimLink link;     /* to and from all members */
 	WitnessRecord record;
-	WitnessRecord before; /* the record that this one has replaced */
-	WitnessRecord lost;   /* the record at the time of the loss */
+	WitnessRecord lost; /* the record at the time of the loss */
 } SimWitness;
 
 extern void network_reset(World *world);

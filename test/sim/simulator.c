@@ -2,7 +2,7 @@
  * simulator.c
  *	  Seeds: runs them in processes side by side, counts, and cuts down those that fail.
  *
- *		simulator [--seeds N] [--first S] [--jobs J] [--fault NAME]
+ *		simulator [--seeds N] [--first S] [--jobs J]
  *				  [--disasters | --repairs | --auto | --liveness]
  *		simulator --seed S [--trace] [what cutting down has found]
  *
@@ -20,7 +20,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "sim.h"
 
@@ -36,10 +35,6 @@
 #define COMPLETE_SEEDS 500
 /* No checker sees a loop within a step.  So a run ends after so much processor time: fifty times the usual. */
 #define ENDLESS_SECONDS 60
-
-#ifdef USE_FAULTS
-Fault fault_switched_in;
-#endif
 
 /* What a worker tells the parent: shared memory. */
 typedef struct Worker
@@ -67,7 +62,6 @@ typedef struct Range
 	bool stop_at_failure;
 	bool ignores_shares;
 	const char *program;
-	const char *fault;
 	Worker *workers;
 } Range;
 
@@ -287,8 +281,6 @@ cut_down(const Range *range, uint64_t seed)
 		printf(" --liveness");
 	if (options.members != 0)
 		printf(" --members %u", options.members);
-	if (range->fault != NULL)
-		printf(" --fault %s", range->fault);
 	printf(" --trace\n");
 }
 
@@ -365,7 +357,7 @@ run_range(Range *range)
 		trace_print_counts(sum->counts, sum->examples);
 	exceeded = exemptions_report(&sum->exemptions, mode, range->seeds);
 	failed = sum->failed + (range->ignores_shares ? 0 : exceeded);
-	if (range->seeds >= COMPLETE_SEEDS && range->fault == NULL)
+	if (range->seeds >= COMPLETE_SEEDS)
 		failed += trace_missing(sum->counts, mode);
 	if (range->options.is_repairs)
 		trace_print_repairs(sum->counts);
@@ -384,29 +376,6 @@ class_bit(const char *name)
 			return 1u << class;
 	}
 	fprintf(stderr, "there is no class of faults %s\n", name);
-	exit(2);
-}
-
-static void
-switch_fault(const char *name)
-{
-	static const char *const names[] = {
-		"none",
-#define RUSD_FAULT(name, text) #name,
-#include "base/port/faultlist.h"
-#undef RUSD_FAULT
-	};
-
-	for (size_t i = 0; i < lengthof(names); i++)
-	{
-		if (strcmp(name, names[i]) != 0)
-			continue;
-#ifdef USE_FAULTS
-		fault_switched_in = (Fault) i;
-		return;
-#endif
-	}
-	fprintf(stderr, "fault %s is not in this build\n", name);
 	exit(2);
 }
 
@@ -441,10 +410,6 @@ take_option(Command *command, int option, const char *text)
 			break;
 		case 't':
 			range->options.narrate = true;
-			break;
-		case 'F':
-			range->fault = text;
-			switch_fault(text);
 			break;
 		case 'w':
 			range->options.without |= class_bit(text);
@@ -491,25 +456,16 @@ take_option(Command *command, int option, const char *text)
 int
 main(int argc, char **argv)
 {
-	static const struct option long_options[] = {{"seeds", required_argument, NULL, 'n'},
-												 {"first", required_argument, NULL, 'f'},
-												 {"jobs", required_argument, NULL, 'j'},
-												 {"seed", required_argument, NULL, 's'},
-												 {"trace", no_argument, NULL, 't'},
-												 {"fault", required_argument, NULL, 'F'},
-												 {"without", required_argument, NULL, 'w'},
-												 {"faults", required_argument, NULL, 'l'},
-												 {"ops", required_argument, NULL, 'o'},
-												 {"members", required_argument, NULL, 'm'},
-												 {"counts", no_argument, NULL, 'c'},
-												 {"cut-down", no_argument, NULL, 'C'},
-												 {"first-failure", no_argument, NULL, '1'},
-												 {"disasters", no_argument, NULL, 'd'},
-												 {"auto", no_argument, NULL, 'a'},
-												 {"repairs", no_argument, NULL, 'r'},
-												 {"liveness", no_argument, NULL, 'L'},
-												 {"ignore-shares", no_argument, NULL, 'i'},
-												 {NULL, 0, NULL, 0}};
+	static const struct option long_options[] = {
+		{"seeds", required_argument, NULL, 'n'},   {"first", required_argument, NULL, 'f'},
+		{"jobs", required_argument, NULL, 'j'},    {"seed", required_argument, NULL, 's'},
+		{"trace", no_argument, NULL, 't'},         {"without", required_argument, NULL, 'w'},
+		{"faults", required_argument, NULL, 'l'},  {"ops", required_argument, NULL, 'o'},
+		{"members", required_argument, NULL, 'm'}, {"counts", no_argument, NULL, 'c'},
+		{"cut-down", no_argument, NULL, 'C'},      {"first-failure", no_argument, NULL, '1'},
+		{"disasters", no_argument, NULL, 'd'},     {"auto", no_argument, NULL, 'a'},
+		{"repairs", no_argument, NULL, 'r'},       {"liveness", no_argument, NULL, 'L'},
+		{"ignore-shares", no_argument, NULL, 'i'}, {NULL, 0, NULL, 0}};
 	Command command = {
 		.range = {.options = {.chaos_ns = CHAOS_NS, .fault_limit = SIM_FAULTS, .op_percent = 100},
 				  .first = 1,

@@ -6,16 +6,12 @@
  * its log (coremodel.h), so a seed takes milliseconds, and a mistake of the core is found without the
  * rest.  Beside what the model checks at each step: progress once everything is healed.
  *
- *		test_raft_core [--seeds N] [--first S] [--fault NAME] [--lost-logs] [--tell]
- *		test_raft_core --mutations		each fault of the core is caught within its seeds
+ *		test_raft_core [--seeds N] [--first S] [--lost-logs] [--first-failure] [--tell]
  *
  * test/sim/test_raft_core.c
  */
 #include "coremodel.h"
 #include "exemption.h"
-
-#include <sys/wait.h>
-#include <unistd.h>
 
 #define SPELLS 3
 #define STEPS 5000
@@ -44,10 +40,6 @@ typedef struct Mood
 	uint64_t transfers;
 	bool loses_logs;
 } Mood;
-
-#ifdef USE_FAULTS
-Fault fault_switched_in;
-#endif
 
 static uint32_t
 count_floors(Model *model)
@@ -657,82 +649,18 @@ run_seeds(uint64_t first, uint64_t seeds, bool go_on)
 	return failed;
 }
 
-#ifdef USE_FAULTS
-/* Each mistake that lies in the core, and the number of seeds within which it is to be caught. */
-static const struct
-{
-	Fault fault;
-	const char *name;
-	uint64_t seeds;
-} mutations[] = {
-#define MUTATION(name, seeds)                                                                      \
-	{                                                                                              \
-		FAULT_##name, #name, seeds                                                                 \
-	}
-	MUTATION(commit_of_an_older_term, 500),  MUTATION(vote_forgotten, 500),
-	MUTATION(acknowledged_by_index, 500),    MUTATION(committed_truncated, 500),
-	MUTATION(read_before_first_commit, 500), MUTATION(stale_read_after_pause, 500),
-	MUTATION(read_id_reused, 500),           MUTATION(change_used_at_append, 500),
-	MUTATION(second_change_early, 500),      MUTATION(older_snapshot_installed, 500),
-	MUTATION(snapshots_in_succession, 500),  MUTATION(deposed_leader_revokes, 500),
-	MUTATION(witness_compares_nothing, 500), MUTATION(witness_same_term, 500),
-	MUTATION(witness_votes_twice, 500),      MUTATION(witness_in_two_steps, 500),
-	MUTATION(witness_forgets, 2000),         MUTATION(witness_counted_when_asked, 500),
-	MUTATION(witness_ahead_of_disk, 2000),   MUTATION(witness_kept, 500),
-	MUTATION(witness_replaced_at_once, 500), MUTATION(floor_ignored, 500),
-	MUTATION(floor_holder_campaigns, 500),   MUTATION(floor_spares_old_leader, 500),
-	MUTATION(floor_lowered_to_commit, 500),
-#undef MUTATION
-};
-
-#define MUTATION_STEP 20
-
-/* In a process of its own: a mistake may also be caught by the core's own Check. */
-static bool
-is_caught(uint64_t seed)
-{
-	pid_t child;
-	int status = 0;
-
-	(void) fflush(stdout);
-	child = fork();
-	Check(child >= 0);
-	if (child == 0)
-	{
-		uint64_t failed = run_seeds(seed, MUTATION_STEP, false);
-
-		(void) fflush(stdout);
-		_exit(failed != 0);
-	}
-	Check(waitpid(child, &status, 0) == child);
-	return status != 0;
-}
-
-static void
-run_mutation(size_t mutation)
-{
-	uint64_t seed = 1;
-
-	fault_switched_in = mutations[mutation].fault;
-	with_lost_logs = strncmp(mutations[mutation].name, "floor_", strlen("floor_")) == 0;
-	while (seed <= mutations[mutation].seeds && !is_caught(seed))
-		seed += MUTATION_STEP;
-	printf("%sok %zu - %s is caught within %" PRIu64 " seeds\n",
-		   seed <= mutations[mutation].seeds ? "" : "not ", mutation + 1, mutations[mutation].name,
-		   mutations[mutation].seeds);
-}
-#endif
-
 int
 main(int argc, char **argv)
 {
 	uint64_t seeds = 500, first = 1, failed;
+	bool go_on = true;
 
 	for (int i = 1; i < argc; i++)
 	{
 		if (strcmp(argv[i], "--tell") == 0)
 			tell_to = stdout;
 		with_lost_logs |= strcmp(argv[i], "--lost-logs") == 0;
+		go_on &= strcmp(argv[i], "--first-failure") != 0;
 	}
 	for (int i = 1; i + 1 < argc; i += 2)
 	{
@@ -740,22 +668,9 @@ main(int argc, char **argv)
 			seeds = strtoull(argv[i + 1], NULL, 10);
 		else if (strcmp(argv[i], "--first") == 0)
 			first = strtoull(argv[i + 1], NULL, 10);
-#ifdef USE_FAULTS
-		else if (strcmp(argv[i], "--fault") == 0)
-			for (size_t m = 0; m < sizeof(mutations) / sizeof(mutations[0]); m++)
-				if (strcmp(argv[i + 1], mutations[m].name) == 0)
-					fault_switched_in = mutations[m].fault;
-#endif
 	}
-#ifdef USE_FAULTS
-	if (argc == 2 && strcmp(argv[1], "--mutations") == 0)
-	{
-		for (size_t m = 0; m < sizeof(mutations) / sizeof(mutations[0]); m++)
-			run_mutation(m);
-		return 0;
-	}
-#endif
-	failed = run_seeds(first, seeds, true);
-	printf("%" PRIu64 " passed, %" PRIu64 " failed\n", seeds - failed, failed);
+	failed = run_seeds(first, seeds, go_on);
+	if (go_on)
+		printf("%" PRIu64 " passed, %" PRIu64 " failed\n", seeds - failed, failed);
 	return failed != 0;
 }

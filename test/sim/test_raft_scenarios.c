@@ -12,10 +12,6 @@
  */
 #include "scenario.h"
 
-#ifdef USE_FAULTS
-Fault fault_switched_in;
-#endif
-
 static const struct
 {
 	const char *name;

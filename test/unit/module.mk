@@ -11,8 +11,7 @@
 #
 #	make check-unit                     all of them
 #	make check-unit UNIT="test_wal test_space"     these only
-#	make check-mutations-unit           with a mistake switched in, the test that must notice it fails (test/sim/mutations.txt)
-#	make build/gcc/test/unit/test_wal   builds one, to run it by hand
+#	make build/gcc/test/unit/test_wal   builds one, to run it by hand; ONLY_TEST=NAME then selects a case
 
 STORE_FIXTURE := test/unit/fixtures/store_fixture.o test/unit/fixtures/store_model.o test/unit/fixtures/tree_check.o
 
@@ -21,7 +20,7 @@ include $(wildcard test/unit/*/module.mk)
 UNIT ?= $(UNIT_TESTS)
 
 # What a test links: its own list of objects, or the whole library.
-unit_objects = $(if $(FAULTS),$(BUILD)/test/unit/fixtures/fault_chosen.o) $(addprefix $(BUILD)/,$($(1)_EXTRA)) \
+unit_objects = $(BUILD)/test/unit/fixtures/only_test.o $(addprefix $(BUILD)/,$($(1)_EXTRA)) \
 	$(if $($(1)_OBJS),$(addprefix $(BUILD)/,$($(1)_OBJS)),$(BUILD)/librusd.a)
 
 # mold links these programs three times as fast as GNU ld.

@@ -11,7 +11,6 @@
 #include "rusd.h"
 
 #include "base/ipc/revocation.h"
-#include "base/port/fault.h"
 #include "network/tls/contexts.h"
 #include "postmaster_int.h"
 
@@ -63,7 +62,7 @@ check_links(void)
 void
 revocation_check_connections(void)
 {
-	if (*config.client_crl_file != '\0' && !FAULT(revoked_certificate_stays))
+	if (*config.client_crl_file != '\0')
 		check_clients();
 	if (*config.peer_crl_file != '\0')
 		check_links();

@@ -9,7 +9,6 @@
 #include <getopt.h>
 #include <stdarg.h>
 
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "world.h"
 
@@ -20,10 +19,6 @@ static bool is_tracing;
 static const char *only_rule;
 static alignas(16) uint8_t seed_memory[256 * MIB];
 static size_t seed_used;
-
-#ifdef USE_FAULTS
-Fault fault_switched_in;
-#endif
 
 static uint64_t
 monotonic_ns(const ClockOps *self)
@@ -164,28 +159,14 @@ run_seed(uint64_t seed)
 	exemptions_end_seed(&exemptions, seed);
 }
 
-static bool
-switch_fault_in(const char *wanted)
-{
-#ifdef USE_FAULTS
-#define RUSD_FAULT(name, text)                                                                     \
-	fault_switched_in = strcmp(wanted, #name) == 0 ? FAULT_##name : fault_switched_in;
-#include "base/port/faultlist.h"
-#undef RUSD_FAULT
-	return fault_switched_in != FAULT_NONE;
-#else
-	(void) wanted;
-	return false;
-#endif
-}
-
 int
 main(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{"first", required_argument, NULL, 'f'}, {"seeds", required_argument, NULL, 'n'},
-		{"fault", required_argument, NULL, 'm'}, {"until", required_argument, NULL, 'u'},
-		{"trace", no_argument, NULL, 't'},       {0}};
+	static const struct option options[] = {{"first", required_argument, NULL, 'f'},
+											{"seeds", required_argument, NULL, 'n'},
+											{"until", required_argument, NULL, 'u'},
+											{"trace", no_argument, NULL, 't'},
+											{0}};
 	uint64_t first = 1, seeds = 1;
 
 	for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;)
@@ -196,12 +177,10 @@ main(int argc, char **argv)
 			only_rule = optarg;
 		else if (option == 't')
 			is_tracing = true;
-		else if (option != 'm' || !switch_fault_in(optarg))
+		else
 		{
-			(void) fprintf(
-				stderr,
-				"usage: %s [--first N] [--seeds N] [--trace] [--until RULE] [--fault NAME]\n",
-				argv[0]);
+			(void) fprintf(stderr, "usage: %s [--first N] [--seeds N] [--trace] [--until RULE]\n",
+						   argv[0]);
 			return 2;
 		}
 	}

@@ -10,7 +10,6 @@
 #include "api/rpc/identity.h"
 #include "api/rpc/rpc.h"
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/utils/match.h"
 #include "storage/store/skip.h"
 
@@ -209,8 +208,7 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 								identity, work, &user);
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
-	return claims.credential == 0 || claims.credential == identity->credential ||
-				   FAULT(old_jwt_stays)
+	return claims.credential == 0 || claims.credential == identity->credential
 			   ? RUSD_OK
 			   : RUSD_INVALID_AUTH_TOKEN;
 }

@@ -12,7 +12,6 @@
 #include "api/rpc/rpc.h"
 #include "base/ipc/area.h"
 #include "base/ipc/root.h"
-#include "base/port/fault.h"
 
 /* ==== lanes ==== */
 
@@ -41,8 +40,6 @@ is_at_limit(const Rpc *rpc, const Lane *lane)
 static uint64_t
 lane_opens_ns(const Rpc *rpc, const Lane *lane)
 {
-	if (FAULT(overtaking_stops_queue) && is_at_limit(rpc, &rpc->lanes[LANE_SHORT]))
-		return UINT64_MAX;
 	return is_at_limit(rpc, lane) ? UINT64_MAX : lane->retry_ns;
 }
 
@@ -79,9 +76,7 @@ response_choose_lane(RpcCall *call, uint64_t length)
 	for (uint64_t most = SMALL_ANSWER; length > most && lane < SIZE_CLASSES - 1;
 		 most *= SIZE_FACTOR)
 		lane++;
-	if (FAULT(sizes_share_lane))
-		lane = 0;
-	if (call->on_reply != NULL && !FAULT(writes_share_lane))
+	if (call->on_reply != NULL)
 		lane += LANE_WRITES;
 	if (lane == call->lane)
 		return false;
@@ -108,9 +103,7 @@ response_admit(RpcCall *call, uint64_t bytes)
 	if (!is_next(call))
 		return false;
 	/* Unread responses must leave memory for new calls. */
-	if (unlikely(lane->blocked >= READ_MEMORY) &&
-		(lane->blocked >= spare_memory(rpc) ||
-		 (FAULT(idle_memory_stops_lane) && rpc->gate->is_tight)))
+	if (unlikely(lane->blocked >= READ_MEMORY) && lane->blocked >= spare_memory(rpc))
 		return false;
 	/* A response that net cannot copy fails for good. */
 	return likely(spare_memory(rpc) >= bytes) || budget_has_space(rpc->budget, bytes);
@@ -169,8 +162,6 @@ response_note_window(RpcCall *call, bool is_blocked)
 {
 	uint32_t bytes = call->unsent_bytes;
 
-	if (FAULT(unread_streams_stop_queue))
-		return;
 	response_count(call, 0);
 	call->blocked_ns = is_blocked ? Max(call->rpc->now_ns, 1) : 0;
 	response_count(call, bytes);
@@ -219,8 +210,7 @@ response_hold(RpcCall *call)
 	shm_root_read(call->rpc->shm, &root);
 	call->held_revision = Max(root.compacted, 0) + 1;
 	TAILQ_INSERT_TAIL(&call->rpc->holding, call, holding);
-	if (!FAULT(hold_not_published))
-		publish_holds(call->rpc, 1);
+	publish_holds(call->rpc, 1);
 }
 
 void

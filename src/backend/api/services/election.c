@@ -11,7 +11,6 @@
 #include "api/services/queue.h"
 #include "api/services/services.h"
 #include "base/ipc/locks.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "v3election.pb-c.h"
 #include "v3lock.pb-c.h"
@@ -434,7 +433,7 @@ static Status
 take_away(RpcCall *call)
 {
 	QueuePlace *place = call->state;
-	bool only_behind = !place->has_own_lease && !FAULT(undo_takes_held_lock);
+	bool only_behind = !place->has_own_lease;
 	SharedSnapshot *shared;
 	Status status = snapshot_current(call->rpc, &shared);
 
@@ -782,7 +781,7 @@ election_check_key(RpcCall *call)
 	SharedSnapshot *shared;
 	Status status = snapshot_current(call->rpc, &shared);
 
-	if (status == RUSD_OK && place->has_waited && !FAULT(leads_without_key))
+	if (status == RUSD_OK && place->has_waited)
 		status = find_again(&shared->snapshot, &place->own);
 	if (status == RUSD_NOT_FOUND)
 		return client_failed_with(call, NOT_LEADER_TEXT);

@@ -12,7 +12,6 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
-#include "base/port/fault.h"
 
 /* The backends of one source leave this fraction of the memory to others. */
 #define HEADROOM_DIVISOR 8
@@ -287,7 +286,7 @@ static bool
 memory_refuses_new(MemoryBudget *budget, NewWork work)
 {
 	SessionMemory *memory = (SessionMemory *) budget;
-	uint64_t for_calls = memory->own_limit / (FAULT(streams_have_own_share) ? 2 : CALLS_DIVISOR);
+	uint64_t for_calls = memory->own_limit / CALLS_DIVISOR;
 	bool refuses =
 		work == NEW_LONG_LIVED && memory->used > MEMORY_FREE + memory->own_limit - for_calls;
 
@@ -428,7 +427,7 @@ session_memory_pauses_input(SessionMemory *memory, uint32_t calls)
 	if (likely(bytes == 0))
 		return false;
 	session_memory_refresh(memory);
-	return FAULT(idle_memory_pauses_input) || Max(memory->waiting, bytes) >= memory->gate.spare;
+	return Max(memory->waiting, bytes) >= memory->gate.spare;
 }
 
 bool

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "base/port/clock.h"
-#include "base/port/fault.h"
 #include "destination_int.h"
 
 /* On average, a check lists this many objects: one request on S3.  Every 60th lists in any case. */
@@ -243,8 +242,7 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 	view->is_shared = true;
 	while (done < count && result == SEND_DONE)
 	{
-		PutResult put = destination_put_parts(place, parts + done,
-											  FAULT(archive_parts_unordered) ? count - done : 1);
+		PutResult put = destination_put_parts(place, parts + done, 1);
 		uint32_t found = put == PUT_EXISTED ? destination_verify_parts(place, parts + done,
 																	   own + done, count - done, 1)
 											: 0;

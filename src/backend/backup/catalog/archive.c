@@ -13,7 +13,6 @@
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
 #include "backup/catalog/summary.h"
-#include "base/port/fault.h"
 #include "etcdformat/bolt/schema.h"
 #include "storage_int.h"
 
@@ -558,7 +557,6 @@ check_revision(Archive *archive, const CatalogHistory *current, CatalogHistory *
 	bool is_either;
 
 	if ((current->is_chosen && !current->has_files && current->id == source->id) ||
-		FAULT(archive_revision_unchecked) ||
 		(rival = revision_find_rival(catalog, current, source, archive->target.revision)) == NULL)
 		return RUSD_OK;
 	archive->question = ASKS_TARGET;

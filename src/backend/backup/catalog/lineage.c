@@ -13,7 +13,6 @@
 
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
-#include "base/port/fault.h"
 #include "storage_int.h"
 
 /* A directory that is missing from the archive has the sequence 0. */
@@ -43,8 +42,8 @@ lineage_next_entry(const Catalog *catalog, const CatalogHistory *later,
 static bool
 follows_by_number(const CatalogHistory *later, const CatalogHistory *earlier)
 {
-	return ((!later->has_record && !earlier->has_record) || FAULT(archive_newest_wins)) &&
-		   later->token == earlier->token && later->sequence > earlier->sequence;
+	return !later->has_record && !earlier->has_record && later->token == earlier->token &&
+		   later->sequence > earlier->sequence;
 }
 
 static bool
@@ -137,8 +136,7 @@ lineage_parent(Catalog *catalog, const CatalogHistory *history)
 		if (parent == NULL || parent->id != history->id ||
 			(is_same_cluster(other, history) &&
 			 (has_outrun(catalog, other, parent) ||
-			  (other->sequence == parent->sequence && !parent->has_backup &&
-			   !FAULT(archive_empty_twin_is_parent)) ||
+			  (other->sequence == parent->sequence && !parent->has_backup) ||
 			  (history->is_chosen && is_void_choice(catalog, parent))) &&
 			 other->has_backup))
 			parent = other;
@@ -192,8 +190,6 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history, b
 	bool names_history = entry->sequence == 0;
 	CatalogHistory *earlier;
 
-	if (FAULT(archive_position_ignored))
-		return true;
 	for (; history != NULL;
 		 history = earlier != NULL && earlier->id == history->id ? earlier : NULL)
 	{
@@ -201,8 +197,7 @@ entry_covers(Catalog *catalog, const Replaced *entry, CatalogHistory *history, b
 		if (names_history && (history->was_refused || was_rolled_back(catalog, history)))
 			return false;
 		if (!reaches_end(catalog, entry->up_to, history) &&
-			(!only_writes || FAULT(archive_election_counts) ||
-			 !directory_is_idle_after(catalog, history, entry->up_to)))
+			(!only_writes || !directory_is_idle_after(catalog, history, entry->up_to)))
 			return false;
 		/* Until it has a backup, it stands for the previous directory of its history. */
 		earlier = history->has_backup || !names_history ? NULL : lineage_parent(catalog, history);
@@ -395,7 +390,7 @@ lineage_synchronize(Catalog *catalog, const CatalogHistory *own, Lineage *lineag
 		bool applies = entry->history_id != 0 &&
 					   (entry->history_id != own->id || entry->sequence < own->sequence);
 
-		if (applies && (!is_settled(catalog, own, entry) || FAULT(archive_choice_extended)) &&
+		if (applies && !is_settled(catalog, own, entry) &&
 			!catalog_put_record(catalog, own, *entry))
 			return false;
 	}
@@ -422,7 +417,7 @@ lineage_choose(Storage *storage, const char *name, CatalogHistory *created)
 		CatalogHistory *other = &catalog.histories[i];
 		Replaced entry = {.sequence = other->sequence, .history_id = other->id};
 
-		if ((other->token != named.token || FAULT(archive_choice_is_shallow)) &&
+		if (other->token != named.token &&
 			(other->id != named.id ||
 			 (other->sequence != named.sequence && other != catalog_find(&catalog, named.id))))
 			continue;

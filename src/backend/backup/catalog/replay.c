@@ -11,7 +11,6 @@
 #include "rusd.h"
 
 #include "archive_int.h"
-#include "base/port/fault.h"
 
 typedef struct PartReplay
 {
@@ -99,8 +98,7 @@ replay_entry_after_time(PartReplay *replay, const WalRecordHeader *record)
 							"a part was unreadable during the search for the target time: try "
 							"again");
 	if (point == NULL || replay->write_term == 0 || replay->write_term == record->term ||
-		archive->target.wall_ms <= archive->stop_ms + LAST_SECOND_MS ||
-		FAULT(archive_time_unchecked))
+		archive->target.wall_ms <= archive->stop_ms + LAST_SECOND_MS)
 		return RUSD_OK;
 	archive->question = ASKS_TARGET;
 	return archive_fail(archive, RUSD_INVALID, "",

@@ -12,21 +12,20 @@
 
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
-#include "base/port/fault.h"
 
 #define MARKER_SEEN "seen"
-
-#define each_directory(name)                                                                       \
-	for (CatalogHistory *name = catalog->histories;                                                \
-		 name < catalog->histories + catalog->history_count; name++)
 
 /* Has this other token a directory that has or names a history of the catalogue's token? */
 static bool
 is_related(const Catalog *catalog, uint64_t token)
 {
-	each_directory(other) each_directory(
-		own) if (other->token == token && own->token == catalog->token &&
-				 (other->id == own->id || lineage_follows(catalog, other, own))) return true;
+	for (CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
+		for (CatalogHistory *own = catalog->histories;
+			 own < catalog->histories + catalog->history_count; own++)
+			if (other->token == token && own->token == catalog->token &&
+				(other->id == own->id || lineage_follows(catalog, other, own)))
+				return true;
 	return false;
 }
 
@@ -63,11 +62,13 @@ tokens_note_seen(Catalog *catalog, const CatalogHistory *own, uint64_t last_inde
 	char detail[CATALOG_NAME_BYTES];
 
 	/* The marker for its own directory tells a restore that this history stores them. */
-	each_directory(other) if (!has_seen(catalog, own, other) && !FAULT(archive_nothing_seen) &&
-							  (other == own || (other->token != own->token &&
-												is_apart(catalog, own, other, last_index))) &&
-							  !catalog_put_marker(catalog, MARKER_SEEN,
-												  seen_detail(own, other, detail))) return false;
+	for (CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
+		if (!has_seen(catalog, own, other) &&
+			(other == own ||
+			 (other->token != own->token && is_apart(catalog, own, other, last_index))) &&
+			!catalog_put_marker(catalog, MARKER_SEEN, seen_detail(own, other, detail)))
+			return false;
 	return true;
 }
 
@@ -95,8 +96,6 @@ has_outlived(Catalog *catalog, CatalogHistory *own, CatalogHistory *other)
 {
 	if (other->sequence < catalog_find(catalog, own->id)->sequence || has_seen(catalog, own, other))
 		return true;
-	if (FAULT(archive_file_times_decide))
-		return own->stored_ns > catalog_measure(catalog, other)->stored_ns;
 	/* The descendants of a clone are clones too. */
 	for (CatalogHistory *clone = other;
 		 clone != NULL && clone->token == other->token && clone->id != own->id;
@@ -123,12 +122,12 @@ tokens_judge(Catalog *catalog, CatalogHistory *own)
 	TokenVerdict verdict = {.furthest = own};
 	CatalogHistory *source = source_of(catalog, own);
 
-	each_directory(other)
+	for (CatalogHistory *other = catalog->histories;
+		 other < catalog->histories + catalog->history_count; other++)
 	{
 		bool is_twin = other->id == own->id && !has_seen(catalog, own, other), is_further;
 
-		if (other->token == own->token || other == source || FAULT(archive_token_hides_child) ||
-			!is_related(catalog, other->token))
+		if (other->token == own->token || other == source || !is_related(catalog, other->token))
 			continue;
 		is_further = is_twin && catalog_measure(catalog, other)->end.index >
 									source_of(catalog, verdict.furthest)->end.index;

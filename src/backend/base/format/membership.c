@@ -8,7 +8,6 @@
 
 #include "base/format/entry.h"
 #include "base/format/membership.h"
-#include "base/port/fault.h"
 
 uint32_t
 raft_configuration_find(const RaftConfiguration *configuration, uint64_t member_id)
@@ -88,11 +87,6 @@ configuration_add_member(RaftConfiguration *configuration, const RaftChange *cha
 	if (change->kind == CHANGE_ADD_WITNESS)
 	{
 		is_learner = MEMBER_LEARNER | MEMBER_WITNESS;
-		if (witness < count && FAULT(witness_replaced_at_once))
-		{
-			configuration->members[witness].id = change->member_id;
-			return RUSD_OK;
-		}
 		if (witness < count)
 			return RUSD_INVALID;
 	}

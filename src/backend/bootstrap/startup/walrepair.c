@@ -12,7 +12,6 @@
 
 #include "base/ipc/inject.h"
 #include "base/ipc/repairs.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/lineagefile.h"
 #include "bootstrap/startup/startup.h"
@@ -115,8 +114,6 @@ replace_wal(Shm *shm, FileOps *fs, const RepairPolicy *policy, Status failure, c
 	obstacle = find_obstacle(fs, policy, &control, &state, found);
 	if (obstacle != NULL)
 		return refuse(failure, obstacle, message, message_size);
-	if (FAULT(wal_replaced_before_floor))
-		(void) wal_rebuild(fs, &state, found);
 	status = record_repair(shm, fs, policy, &state);
 	if (status == RUSD_OK &&
 		repair_limit_is_exceeded(&state.body, policy->reset, message, message_size))

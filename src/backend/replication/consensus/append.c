@@ -24,7 +24,6 @@
 #include "base/ipc/inject.h"
 #include "base/ipc/logtimes.h"
 #include "base/ipc/positions.h"
-#include "base/port/fault.h"
 #include "consensus_int.h"
 
 /*
@@ -59,16 +58,6 @@ append_take_in(Consensus *c)
 }
 
 /* ---- batches -------------------------------------------------------------------------------- */
-
-static uint64_t
-logged_commit(const Consensus *c)
-{
-	bool leads = c->raft.role == ROLE_LEADER;
-
-	if ((leads && FAULT(own_commit_not_logged)) || (!leads && FAULT(commit_not_stored)))
-		return 0;
-	return c->raft.commit_index;
-}
 
 /*
  * Tells the core where the batch ends.  The core needs this for `ceiling` and `floor`
@@ -117,7 +106,7 @@ append_finish(Consensus *c)
 	INJECT("raft-before-append");
 	pages_keep(c, c->raft.last_index);
 	c->append.last_append_ns = c->now_ns;
-	end = wal_batch_end(wal, logged_commit(c), c->raft.commit_term);
+	end = wal_batch_end(wal, c->raft.commit_index, c->raft.commit_term);
 	follow_configuration(c);
 	tell_core(c, end);
 	log_time_record(&c->shm->log_times[LOG_STEP_APPENDED], wal->position, c->now_ns);
@@ -175,7 +164,7 @@ append_mark(Consensus *c, bool at_once)
 		wal->marked = 0; /* that mark does not tell the change */
 	if (c->core.record_count > 0 || !wal_mark_is_due(wal) || !(at_once || is_idle || has_change))
 		return;
-	if (wal_append_mark(wal, logged_commit(c), c->raft.commit_term) != RUSD_OK)
+	if (wal_append_mark(wal, c->raft.commit_index, c->raft.commit_term) != RUSD_OK)
 		return; /* a later turn appends the mark */
 	follow_configuration(c);
 	append_take_in(c);

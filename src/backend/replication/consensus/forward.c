@@ -21,7 +21,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "consensus_int.h"
 
 /* ---- to the leader ---------------------------------------------------------------------------- */
@@ -60,9 +59,6 @@ forward_send(Consensus *c, const RequestId *id, const ProposalPiece *piece, uint
 	message.work = piece->work;
 	message.payload = (Bytes){payload, piece->total_length};
 	requests_sent(c, id, message.raft.term, message.number);
-#ifdef USE_FAULTS
-	requests_keep_copy(c, &message);
-#endif
 	outbox_send(c, &message);
 }
 
@@ -84,20 +80,6 @@ forward_refused(Consensus *c, const PeerMessage *message)
 	requests_refused(c, &message->id, status);
 }
 
-#ifdef USE_FAULTS
-static void
-send_again(Consensus *c)
-{
-	PeerMessage message = to_leader(c, PEER_PROPOSE);
-
-	while (requests_send_again(c, &message))
-	{
-		outbox_send(c, &message);
-		message = to_leader(c, PEER_PROPOSE);
-	}
-}
-#endif
-
 void
 forward_tick(Consensus *c)
 {
@@ -105,10 +87,6 @@ forward_tick(Consensus *c)
 
 	if (c->requests.sent_count == 0 || c->raft.role == ROLE_LEADER || c->raft.leader_id == 0)
 		return;
-#ifdef USE_FAULTS
-	if (FAULT(forwarded_twice))
-		send_again(c);
-#endif
 	if (c->now_ns - c->forward.fence_ns < c->election_ns)
 		return;
 	c->forward.fence_ns = c->now_ns;

@@ -20,7 +20,6 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
 
@@ -176,7 +175,7 @@ take_raft(Consensus *c, const PeerMessage *message)
 	 * The read index must also cover writes that were committed after this turn had begun, because
 	 * clients may have been told of them.
 	 */
-	if (message->raft.kind == MESSAGE_READ && !FAULT(read_index_of_the_turn))
+	if (message->raft.kind == MESSAGE_READ)
 		append_take_in(c);
 	report_impossible(c, message);
 	event.is_deserted = message->raft.kind <= MESSAGE_VOTE_ANSWER && core_is_deserted(c);
@@ -379,7 +378,7 @@ takeover_step(Consensus *c)
 	/* Tells the core what became of the states that this member was sending to others. */
 	while (peers->snapshot_sent(peers, &sent.member, &sent.failed))
 		core_step(c, &sent);
-	if (!takeover->is_frozen || (takeover->is_ordered && FAULT(snapshots_in_succession)))
+	if (!takeover->is_frozen)
 		gets_on = begin_takeover(c);
 	if (takeover->is_frozen && !takeover->is_ordered)
 		gets_on |= give_order(c);

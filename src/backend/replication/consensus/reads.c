@@ -7,7 +7,6 @@
 #include "rusd.h"
 
 #include "base/ipc/latch.h"
-#include "base/port/fault.h"
 #include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
@@ -131,7 +130,7 @@ reads_begin(Consensus *c, RaftEvent *event)
 	reads->ask_again = false;
 	reads->asked_in_vain = false;
 	reads->asked_ns = c->now_ns;
-	*event = (RaftEvent){.kind = RAFT_READ, .read_id = again ? reads->attempt : 0};
+	*event = (RaftEvent){.kind = RAFT_READ};
 	return true;
 }
 
@@ -215,7 +214,7 @@ reads_forget_slot(Consensus *c, uint32_t slot)
 	uint32_t kept = 0, asked = 0;
 
 	for (uint32_t i = 0; i < reads->count; i++)
-		if (reads->list[i].slot != slot || FAULT(answer_to_successor))
+		if (reads->list[i].slot != slot)
 		{
 			asked += i < reads->asked;
 			reads->list[kept++] = reads->list[i];

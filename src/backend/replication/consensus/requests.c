@@ -27,7 +27,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "consensus_int.h"
 
 #define FIRST_CAPACITY 64
@@ -37,8 +36,6 @@
 void
 answers_put(Consensus *c, uint32_t slot, Reply *reply)
 {
-	if (FAULT(answer_to_successor))
-		reply->generation = atomic_load(&c->shm->heads[slot].generation);
 	reply_send(&c->answers.queues, c->shm, c->shm->raft_replies, slot, reply);
 	c->answers.given++;
 }
@@ -207,9 +204,6 @@ remove_sent(Consensus *c, SentRequest *sent)
 		link = &requests->sent[*link - 1].next;
 	*link = sent->next;
 	answers_owe(c, sent->request.slot, sent->request.generation, -1);
-#ifdef USE_FAULTS
-	free(sent->copy);
-#endif
 	memset(sent, 0, sizeof(*sent));
 	sent->next = requests->sent_free;
 	requests->sent_free = place;
@@ -358,8 +352,7 @@ requests_applied(Consensus *c, const RootState *root)
 		{
 			SentRequest *sent = &requests->sent[i];
 
-			if (sent->request.sequence != 0 && sent->request.term < requests->applied_term &&
-				!FAULT(forwarded_twice))
+			if (sent->request.sequence != 0 && sent->request.term < requests->applied_term)
 				fail_lost(c, sent, RUSD_TIMEOUT_LEADER_FAIL);
 		}
 	}
@@ -378,47 +371,7 @@ requests_forget_slot(Consensus *c, uint32_t slot)
 	{
 		SentRequest *sent = &c->requests.sent[i];
 
-		if (sent->request.sequence != 0 && sent->request.slot == slot &&
-			!FAULT(answer_to_successor))
+		if (sent->request.sequence != 0 && sent->request.slot == slot)
 			remove_sent(c, sent);
 	}
 }
-
-#ifdef USE_FAULTS
-void
-requests_keep_copy(Consensus *c, const PeerMessage *message)
-{
-	SentRequest *sent = find_sent(&c->requests, &message->id);
-
-	if (!FAULT(forwarded_twice))
-		return;
-	sent->copy = malloc(message->payload.length);
-	Check(sent->copy != NULL);
-	memcpy(sent->copy, message->payload.data, message->payload.length);
-	sent->length = (uint32_t) message->payload.length;
-	sent->kind = message->entry_kind;
-}
-
-/*
- * For the fault forwarded_twice.  This is wrong on purpose, because the earlier leader may have
- * appended the proposal.
- */
-bool
-requests_send_again(Consensus *c, PeerMessage *message)
-{
-	for (uint32_t i = 0; FAULT(forwarded_twice) && i < c->requests.sent_capacity; i++)
-	{
-		SentRequest *sent = &c->requests.sent[i];
-
-		if (sent->copy == NULL || sent->request.term == message->raft.term)
-			continue;
-		memcpy(&message->id, sent->copy + offsetof(EntryHeader, id), sizeof(message->id));
-		message->payload = (Bytes){sent->copy, sent->length};
-		message->entry_kind = sent->kind;
-		sent->request.term = message->raft.term;
-		sent->request.number = message->number;
-		return true;
-	}
-	return false;
-}
-#endif

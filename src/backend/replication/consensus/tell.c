@@ -11,7 +11,6 @@
 #include "base/ipc/marks.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
-#include "base/port/fault.h"
 #include "base/utils/knowntexts.h"
 #include "base/utils/log.h"
 #include "consensus_int.h"
@@ -135,11 +134,11 @@ health_look(Consensus *c)
 		return;
 	if (c->raft.stall_ticks >= c->options.raft.ill_ticks)
 		ills |= ILL_FLUSH;
-	if (applier_stands_still(c) && !FAULT(stalled_applier_ignored))
+	if (applier_stands_still(c))
 		ills |= ILL_APPLY;
-	if (pager_stands_still(c) && !FAULT(stalled_pager_ignored))
+	if (pager_stands_still(c))
 		ills |= ILL_PAGES;
-	if (postmaster_is_stalled(c) && !FAULT(stalled_postmaster_ignored))
+	if (postmaster_is_stalled(c))
 		ills |= ILL_POSTMASTER;
 	c->health.ills = ills;
 	if (ills == 0 && before != 0)
@@ -210,7 +209,7 @@ tell_progress(Consensus *c)
 static bool
 membership_delays_serving(const Consensus *c, const ControlState *control)
 {
-	return (atomic_load(&c->shm->root->declared) == DECLARED_FIRST && !FAULT(auto_serve_at_once)) ||
+	return atomic_load(&c->shm->root->declared) == DECLARED_FIRST ||
 		   (control->is_learner && member_id_is_candidate(control->member_id));
 }
 
@@ -231,8 +230,6 @@ election_is_in_progress(const Consensus *c)
 	bool is_lost = raft->witness.denied_term == raft->hard_state.term;
 	bool has_timed_out = raft->hard_state.vote == raft->member_id && raft->role != ROLE_CANDIDATE;
 
-	if (FAULT(lost_election_goes_on))
-		is_lost = has_timed_out = false;
 	return raft->leader_id == 0 && raft->hard_state.vote != 0 && !is_lost &&
 		   raft->hard_state.term > term_untagged(raft->last_term) &&
 		   core_connected_voters(c, 0) + (raft->witness.votes && !has_timed_out) >

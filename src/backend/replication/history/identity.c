@@ -10,7 +10,6 @@
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/requests.h"
-#include "base/port/fault.h"
 #include "replication/history/identity.h"
 #include "storage/wal/recovery.h"
 
@@ -82,8 +81,7 @@ identity_read(const Shm *shm, HistoryIdentity *identity)
 		raft_configuration_find(&members, found->member_id) < members.member_count ||
 		atomic_load(&shm->requests->member_removed) != 0;
 	/* The entry stays pending after replay if a joining member has committed only a part of its batch. */
-	if (is_pending && (identity->history.id != 0 ||
-					   (has_not_applied_own_addition(shm) && !FAULT(half_joined_is_member))))
+	if (is_pending && (identity->history.id != 0 || has_not_applied_own_addition(shm)))
 		identity->is_member = false;
 	return true;
 }
@@ -102,22 +100,20 @@ identity_excludes(const HistoryIdentity *other, const HistoryIdentity *own)
 		return false;
 	/* [takeover-6] A joining member may pass through earlier ids, but an origin never changes. */
 	if (!own->is_member)
-		return own->history.origin != 0 && own->history.origin != other->history.origin &&
-			   !FAULT(origin_ignored);
-	if (other->history.origin != own->history.origin && !FAULT(origin_ignored))
+		return own->history.origin != 0 && own->history.origin != other->history.origin;
+	if (other->history.origin != own->history.origin)
 		return true;
 	if (other->history.id == 0)
 		return other->history.provisional != 0 && own->history.provisional != 0 &&
-			   other->history.provisional != own->history.provisional && !FAULT(id_ignored);
+			   other->history.provisional != own->history.provisional;
 	if (own->history.id != 0)
-		return own->history.id != other->history.id && !FAULT(id_ignored);
+		return own->history.id != other->history.id;
 	/*
 	 * [consensus-20] In a cluster with an id, the Raft log of each member ends with a tagged entry, or
 	 * has no entry of an elected leader.  This exposes a second bootstrap, which gets neither tags nor
 	 * an id as long as one of its members is absent.
 	 */
-	return own->log_term > BOOTSTRAP_TERM && !term_is_tagged(own->log_term) &&
-		   !FAULT(untagged_log_accepted);
+	return own->log_term > BOOTSTRAP_TERM && !term_is_tagged(own->log_term);
 }
 
 bool

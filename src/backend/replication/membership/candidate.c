@@ -9,7 +9,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/membership/candidate.h"
 #include "storage/wal/recovery.h"
@@ -254,7 +253,7 @@ candidate_step(Candidate *c, uint64_t now_ns)
 	if (now_ns >= c->callers[0].until_ns)
 		f->call = LEADER_SILENT;
 	f->has_round = true;
-	f->is_confirmed = now_ns >= c->listen_ns && (!c->has_changed || FAULT(auto_one_round));
+	f->is_confirmed = now_ns >= c->listen_ns && !c->has_changed;
 	if (f->mode == MODE_NEW)
 		f->is_confirmed = now_ns - c->begun_ns >= MEETING_NS;
 	f->is_overdue = now_ns - c->begun_ns >= STALLED_NS;
@@ -326,8 +325,6 @@ candidate_take_request(Candidate *c, const ProbeRequest *request, uint64_t now_n
 		c->callers[1] = c->callers[0];
 	c->listen_ns = now_ns + leader_silence_ns();
 	c->callers[0] = (Caller){*request, c->listen_ns};
-	if (FAULT(auto_keep_old_id) && request->member_id != 0)
-		c->report.member_id = request->member_id;
 	if (request->name != probe_digest(c->report.name))
 		f->call = LEADER_OTHER_NAME;
 	else if (request->token != c->report.token)

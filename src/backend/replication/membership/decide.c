@@ -6,7 +6,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "base/utils/advice.h"
 #include "replication/membership/decide.h"
 
@@ -84,8 +83,6 @@ archive_is_ahead(const StartFacts *f, const PeerFacts *peer)
 {
 	LogPosition last = {term_untagged(peer->last_term), peer->last_index};
 
-	if (FAULT(auto_archive_by_index))
-		return f->archived.index > last.index;
 	return logpos_lacks(last, f->archived);
 }
 
@@ -190,8 +187,6 @@ decide_auto(const StartFacts *f)
 	RULE(!f->has_round, LOOKING);
 	RULE(f->call == LEADER_INVITES, INVITED);
 	RULE(f->call == LEADER_CALLS, BEING_ADDED);
-	if (FAULT(auto_majority_empty) && majority_is_empty(f))
-		return decide_among_empty(f);
 	/* [membership-1] */
 	PEER_RULE(listed_in(f, IS(KNOWS)), NOT_REPLACED);
 	PEER_RULE(listed_in(f, IS(EXPECTS)), ADDED);
@@ -211,8 +206,7 @@ decide_auto(const StartFacts *f)
 											: DECISION(NO_LEADER, newest);
 	}
 	PEER_RULE(listed_in(f, IS(ETCD)), PEER_ETCD);
-	if (!FAULT(auto_removed_is_empty))
-		PEER_RULE(listed_in(f, IS(REMOVED)), PEER_REMOVED);
+	PEER_RULE(listed_in(f, IS(REMOVED)), PEER_REMOVED);
 	PEER_RULE(listed_in(f, IS(FOREIGN) | IS(MISMATCH)), MISMATCH);
 	PEER_RULE(listed_in(f, IS(NOT_AUTO)), MIXED_MODES);
 	/* [membership-2] Silence proves nothing: that member may have the only copy of the data. */

@@ -55,7 +55,7 @@ majority(const Raft *raft, Reached reached, uint64_t own)
 		if (raft->progress[i].id == raft->member_id)
 			value = own;
 		else if (unlikely(raft_is_witness(raft, i)))
-			value = !raft_holds_witness(raft) ? 0 : FAULT(witness_ahead_of_disk) ? UINT64_MAX : own;
+			value = raft_holds_witness(raft) ? own : 0;
 		else
 			value = reached(&raft->progress[i]);
 		for (at = count++; at > 0 && values[at - 1] < value; at--)
@@ -150,15 +150,14 @@ raft_advance_commit(Raft *raft, uint64_t index, RaftUpdate *update)
 		return;
 	/* The log has the entry, and the log that replaces this one does not count yet [raft-9]. */
 	Check(raft_term_at(raft, index, &term) && term >= raft->commit_term &&
-		  (raft->snapshot.installing == 0 || FAULT(snapshots_in_succession)));
+		  raft->snapshot.installing == 0);
 	raft->commit_index = index;
 	raft->commit_term = term;
 	raft->hard_state.commit_index = index;
 	raft->hard_state.commit_term = term;
 	update->committed = true;
 	/* [raft-29] If a restart forgot this commit, the removed member's vote would be needed. */
-	if (shrink != NULL && shrink->index <= index && raft->role == ROLE_LEADER &&
-		!FAULT(shrink_not_recorded))
+	if (shrink != NULL && shrink->index <= index && raft->role == ROLE_LEADER)
 	{
 		raft->withholds_commit = true;
 		raft_give_hard_state(raft, update);
@@ -209,17 +208,15 @@ set_ceiling(Raft *raft, RaftUpdate *update)
 void
 raft_count_commit(Raft *raft, RaftUpdate *update)
 {
-	uint64_t own, index;
+	uint64_t index;
 
-	if (raft->role != ROLE_LEADER || (raft->floor == 0 && !FAULT(commit_of_an_older_term)))
+	if (raft->role != ROLE_LEADER || raft->floor == 0)
 		return;
 	set_ceiling(raft, update);
-	own = FAULT(own_disk_not_waited_for) ? raft->appended_index : raft_last_durable(raft);
-	index = majority(raft, match_of, own);
+	index = majority(raft, match_of, raft_last_durable(raft));
 	if (unlikely(raft_must_leave_commit(raft)))
 		index = Min(index, raft->changes[0].index - 1);
-	if (index > raft->commit_index &&
-		(index >= raft->term_first_index || FAULT(commit_of_an_older_term)))
+	if (index > raft->commit_index && index >= raft->term_first_index)
 		raft_advance_commit(raft, index, update);
 	else
 		raft_advance_position(raft, update);
@@ -277,8 +274,6 @@ raft_confirm_reads(Raft *raft, RaftUpdate *update)
 	uint64_t round = majority(raft, round_of, UINT64_MAX);
 	uint32_t kept = 0;
 
-	if (FAULT(stale_read_after_pause))
-		round = UINT64_MAX;
 	for (uint32_t i = 0; i < raft->read_count; i++)
 	{
 		const RaftPendingRead *read = &raft->reads[i];
@@ -300,8 +295,7 @@ lead_read(Raft *raft, uint64_t read_id, uint64_t member, bool is_confirmed, Raft
 							.index = raft->commit_index,
 							.round = is_confirmed ? 0 : raft->round + 1};
 
-	if (raft->read_count == RAFT_READS_MAX ||
-		(raft->commit_index < raft->term_first_index && !FAULT(read_before_first_commit)))
+	if (raft->read_count == RAFT_READS_MAX || raft->commit_index < raft->term_first_index)
 	{
 		/* Without an answer the member would ask again only half an election timeout later. */
 		(void) answer_read(raft, &read, 0, update);
@@ -325,9 +319,7 @@ is_majority_with(const Raft *raft, uint32_t others)
 void
 raft_read(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 {
-	bool again = FAULT(read_id_reused) && event->read_id != 0;
-
-	update->read_id = again ? event->read_id : ++raft->read_attempt;
+	update->read_id = ++raft->read_attempt;
 	if (raft->role == ROLE_LEADER)
 		lead_read(raft, update->read_id, raft->member_id, is_majority_with(raft, 0), update);
 	else if (raft->leader_id != 0 && event->kind == RAFT_READ)

@@ -132,8 +132,7 @@ become_leader(Raft *raft, RaftUpdate *update)
 	raft->round = 0;
 	raft->round_wanted = false;
 	raft->transfer_to = 0;
-	raft->witness.is_held =
-		(raft->granted & witness_bit(raft)) != 0 || (FAULT(witness_kept) && raft->witness.is_held);
+	raft->witness.is_held = (raft->granted & witness_bit(raft)) != 0;
 	raft->witness.has_answered = raft->witness.is_held;
 	raft->witness.is_returning = false;
 	raft->witness.still_ticks = 0;
@@ -171,11 +170,10 @@ vote_bit(const Raft *raft, uint64_t member_id)
 static bool
 is_endorsed(const Raft *raft)
 {
-	uint64_t granted = FAULT(witness_endorser_assumed) ? UINT64_MAX : raft->granted;
 	uint32_t place = raft_configuration_find(&raft->configuration, raft->witness.endorser);
 
 	return (raft->role == ROLE_PRE_CANDIDATE || raft->role == ROLE_CANDIDATE) &&
-		   (granted & vote_bit(raft, raft->witness.endorser)) != 0 &&
+		   (raft->granted & vote_bit(raft, raft->witness.endorser)) != 0 &&
 		   raft->progress[place].behind_term == raft->last_term;
 }
 
@@ -211,8 +209,7 @@ raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update)
 	question = ask_voter(raft, kind, raft->witness.id, update);
 	question->endorser = is_endorsed(raft) ? raft->witness.endorser : 0;
 	question->to_learner = !raft->witness.votes;
-	question->may_create = question->to_learner && (raft->added_witness == raft->witness.id ||
-													FAULT(witness_each_leader_creates));
+	question->may_create = question->to_learner && raft->added_witness == raft->witness.id;
 	raft->witness.asked_ticks = 0;
 	if (kind == MESSAGE_PRE_VOTE)
 		return;
@@ -220,8 +217,6 @@ raft_ask_witness(Raft *raft, RaftMessageKind kind, RaftUpdate *update)
 	if (raft->role == ROLE_CANDIDATE && raft->witness.asked_term != raft->hard_state.term)
 		raft->elapsed = 0;
 	raft->witness.asked_term = raft->hard_state.term;
-	if (raft->role == ROLE_LEADER && FAULT(witness_counted_when_asked))
-		raft->witness.is_held = true;
 }
 
 void
@@ -245,9 +240,8 @@ ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer,
 	request->transfer = transfer;
 	request->round = raft->incarnation;
 	if (kind == MESSAGE_VOTE)
-		request->depends_on = voter->echoes && !transfer && !FAULT(votes_requested_late)
-								  ? 0
-								  : raft_durable_at(raft, raft->last_index);
+		request->depends_on =
+			voter->echoes && !transfer ? 0 : raft_durable_at(raft, raft->last_index);
 	voter->echoes = false;
 }
 
@@ -267,7 +261,7 @@ raft_campaign(Raft *raft, bool pre_vote, bool transfer, RaftUpdate *update)
 {
 	RaftMessageKind kind = pre_vote ? MESSAGE_PRE_VOTE : MESSAGE_VOTE;
 
-	Check(raft->role != ROLE_LEADER && !raft_floor_bars(raft));
+	Check(raft->role != ROLE_LEADER && !raft_has_vote_floor(raft));
 	raft->role = pre_vote ? ROLE_PRE_CANDIDATE : ROLE_CANDIDATE;
 	raft->leader_id = 0;
 	raft->elapsed = 0;
@@ -322,14 +316,13 @@ count_votes(Raft *raft, RaftUpdate *update)
 	bool is_early = raft->role == ROLE_PRE_CANDIDATE && needs_witness &&
 					(raft->elapsed == 0 || (raft->rejected & ~witness) != 0);
 
-	if (raft->role == ROLE_CANDIDATE && !FAULT(slow_vote_is_lost))
+	if (raft->role == ROLE_CANDIDATE)
 		raft->term_votes = raft->granted;
 	if (count_bits(raft->granted) >= raft_majority(raft) && !is_early)
 	{
 		if (raft->role == ROLE_CANDIDATE)
 		{
-			if ((raft->granted & vote_bit(raft, raft->member_id)) != 0 ||
-				FAULT(own_vote_not_awaited))
+			if ((raft->granted & vote_bit(raft, raft->member_id)) != 0)
 				become_leader(raft, update);
 			return;
 		}
@@ -362,7 +355,7 @@ raft_election_tick(Raft *raft, RaftUpdate *update)
 {
 	/* A slow flush has extended the timeout, which a lost request must not use up. */
 	if (raft->role == ROLE_CANDIDATE && raft->elapsed > 0 &&
-		raft->elapsed % (2 * raft->options.election_ticks) == 0 && !FAULT(votes_requested_once))
+		raft->elapsed % (2 * raft->options.election_ticks) == 0)
 		ask_members(raft, MESSAGE_VOTE, false, update);
 	if (witness_bit(raft) == 0)
 		return;
@@ -416,7 +409,7 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
 	RaftProgress *voter = raft_progress_of(raft, message->from);
 
-	if (message->round != 0 && message->round != raft->incarnation && !FAULT(stale_vote_counted))
+	if (message->round != 0 && message->round != raft->incarnation)
 		return;
 	if (pre_vote && voter != NULL)
 		voter->echoes = message->round != 0;
@@ -485,8 +478,7 @@ gives_way(const Raft *raft, const RaftMessage *message)
 static bool
 awaits_other_candidate(const Raft *raft, const RaftMessage *message)
 {
-	return raft->vote_grace_ticks > 0 && message->from != raft->hard_state.vote &&
-		   !FAULT(rivals_not_delayed);
+	return raft->vote_grace_ticks > 0 && message->from != raft->hard_state.vote;
 }
 
 /*
@@ -517,8 +509,7 @@ raft_receive_vote(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 		if (grant && raft->hard_state.vote == 0)
 		{
 			raft->hard_state.vote = message->from;
-			if (!FAULT(vote_forgotten))
-				raft_give_hard_state(raft, update);
+			raft_give_hard_state(raft, update);
 			/* Stop asking for pre-votes.  A repeated request does not restart the timer. */
 			raft_become_follower(raft, raft->hard_state.term, 0, update);
 		}

@@ -28,7 +28,6 @@ hear(Raft *raft, const RaftMessage *message, RaftUpdate *update)
 		raft_become_follower(raft, raft->hard_state.term, message->from, update);
 	}
 	raft->elapsed = 0;
-	raft->is_cut_off &= !FAULT(leader_ends_cut_off);
 }
 
 /* ---- entries -------------------------------------------------------------------------------- */
@@ -74,8 +73,6 @@ take_entries(Raft *raft, const RaftEvent *event, uint64_t index, RaftUpdate *upd
 		index++;
 	while (index <= message->last_index &&
 		   raft_has_entry(raft, index, term_in_message(message, index)));
-	if (FAULT(committed_truncated) && message->last_index < raft->last_index)
-		raft_log_truncate(raft, message->last_index + 1);
 	if (index > message->last_index)
 	{
 		acknowledge_append(raft, message, update);
@@ -150,7 +147,7 @@ raft_receive_append(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 		 * members (Raft 3.6, Leader Completeness).
 		 */
 		after = Min(raft->commit_index, message->last_index);
-		if (message->last_index <= raft->commit_index && !FAULT(committed_truncated))
+		if (message->last_index <= raft->commit_index)
 		{
 			acknowledge_append(raft, message, update);
 			return;
@@ -197,12 +194,12 @@ raft_receive_snapshot(Raft *raft, const RaftMessage *message, RaftUpdate *update
 {
 	hear(raft, message, update);
 	raft_adopt_commit(raft, message->index, message->log_term, update);
-	if (message->index <= raft->commit_index && !FAULT(older_snapshot_installed))
+	if (message->index <= raft->commit_index)
 	{
 		acknowledge(raft, raft->commit_index, 0, raft_durable_at(raft, raft->commit_index), update);
 		return;
 	}
-	if (raft->snapshot.installing != 0 && !FAULT(snapshots_in_succession))
+	if (raft->snapshot.installing != 0)
 		return;
 	raft->snapshot.from = message->from;
 	raft->snapshot.index = message->index;
@@ -227,8 +224,7 @@ raft_snapshot_installing(Raft *raft, uint64_t index, uint64_t term, RaftUpdate *
 	 * below.
 	 */
 	raft_adopt_commit(raft, index, term, update);
-	if ((busy && !FAULT(snapshots_in_succession)) ||
-		(index <= raft->commit_index && !FAULT(older_snapshot_installed)))
+	if (busy || index <= raft->commit_index)
 		return RUSD_INVALID;
 	raft->snapshot.installing = index;
 	raft->owed_index = 0;
@@ -249,8 +245,7 @@ raft_snapshot_installed(Raft *raft, const RaftEvent *event, RaftUpdate *update)
 	if (event->failed)
 		return;
 	/* The state has everything that was committed here [raft-4]. */
-	Check(event->index > raft->commit_index || FAULT(older_snapshot_installed) ||
-		  FAULT(snapshots_in_succession));
+	Check(event->index > raft->commit_index);
 	raft->run_first = 0;
 	raft->run_count = 1;
 	raft->runs[0] = (RaftRun){.first_index = event->index, .term = event->log_term};

@@ -96,8 +96,7 @@ hand_to(Raft *raft, RaftProgress *target, RaftUpdate *update)
 {
 	target->was_target = true;
 	raft->transfer_to = target->id;
-	raft->target_vote_ticks =
-		FAULT(transfer_ignores_latency) ? 0 : raft_vote_ticks(raft, target->health.flush_ticks);
+	raft->target_vote_ticks = raft_vote_ticks(raft, target->health.flush_ticks);
 	raft_continue_transfer(raft, target, update);
 }
 
@@ -193,7 +192,7 @@ others_can_elect(const Raft *raft, uint64_t fit)
 			is_connected |= (progress->health.flags & HEALTH_NO_QUORUM) == 0;
 		}
 	}
-	return is_connected && (votes >= raft_majority(raft) || FAULT(minority_can_elect));
+	return is_connected && votes >= raft_majority(raft);
 }
 
 /* Could the followers whose flush latency is at most `ticks` elect a leader? */
@@ -215,25 +214,22 @@ faster_disks_can_elect(const Raft *raft, uint32_t ticks)
 static bool
 is_outpaced(const Raft *raft, bool is_wal_full)
 {
-	bool is_proven = (is_wal_full && !FAULT(full_wal_needs_proof)) || FAULT(idle_disk_counts);
+	bool is_proven = is_wal_full;
 
 	if (raft->stall_ticks == 0)
 		return false;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 		is_proven |= could_lead(raft, &raft->progress[i]) &&
 					 raft->progress[i].match > raft_last_durable(raft);
-	return FAULT(shared_stall_counts) ||
-		   (is_proven &&
-			faster_disks_can_elect(raft, Max(raft->stall_ticks, raft->options.ill_ticks) / 2));
+	return is_proven &&
+		   faster_disks_can_elect(raft, Max(raft->stall_ticks, raft->options.ill_ticks) / 2);
 }
 
 static bool
 others_have_better_disks(const Raft *raft)
 {
-	uint32_t spread = FAULT(similar_disk_counts) ? 1 : RAFT_FLUSH_SPREAD;
-
 	return raft->options.ill_ticks != 0 && raft->outpaced_ticks >= raft->options.ill_ticks &&
-		   faster_disks_can_elect(raft, raft->outpaced_ticks / spread);
+		   faster_disks_can_elect(raft, raft->outpaced_ticks / RAFT_FLUSH_SPREAD);
 }
 
 /* [raft-29] Nothing can commit until the other voter leads, so its health does not matter. */
@@ -252,16 +248,14 @@ raft_handover_tick(Raft *raft, const RaftEvent *tick, RaftUpdate *update)
 {
 	raft->outpaced_ticks = is_outpaced(raft, tick->is_wal_full) ? raft->outpaced_ticks + 1 : 0;
 	transfer_tick(raft, update);
-	if (raft->transfer_to != 0 || FAULT(stalled_leader_stays))
+	if (raft->transfer_to != 0)
 		return;
-	if (raft_must_leave_commit(raft) && !FAULT(last_voter_not_told))
+	if (raft_must_leave_commit(raft))
 		hand_to_last_voter(raft, update);
 	else if (raft_pending_shrink(raft) != NULL)
 		return; /* the other voter would have to hand leadership back */
 	else if (raft->is_ill || others_have_better_disks(raft))
 		(void) raft_transfer(raft, 0, update);
-	else if (FAULT(resigns_without_successor) && raft->stall_ticks >= raft->options.ill_ticks)
-		raft_become_follower(raft, raft->hard_state.term, 0, update);
 }
 
 /*
@@ -293,22 +287,20 @@ raft_resign(Raft *raft, RaftUpdate *update)
 	const RaftProgress *successor = NULL;
 
 	Check(raft->role == ROLE_LEADER);
-	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft) &&
-		!FAULT(resigns_without_backoff))
+	if (raft->resignations > 0 && raft->tenure_ticks < backoff_ticks(raft))
 		return;
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 	{
 		const RaftProgress *progress = &raft->progress[i];
 
-		if (could_lead(raft, progress) &&
-			((progress->health.flags & HEALTH_PATHS_WORK) != 0 || FAULT(successor_not_probed)) &&
+		if (could_lead(raft, progress) && (progress->health.flags & HEALTH_PATHS_WORK) != 0 &&
 			(successor == NULL || is_better_target(progress, successor)))
 			successor = progress;
 	}
 	if (successor == NULL || !others_can_elect(raft, UINT64_MAX))
 		return;
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
-	raft->is_cut_off = !FAULT(resigned_leader_campaigns);
+	raft->is_cut_off = true;
 	raft->resignations = Min(raft->resignations + 1, BACKOFF_STEPS_MAX);
 	raft_message(raft, update, MESSAGE_TIMEOUT_NOW, successor->id);
 }

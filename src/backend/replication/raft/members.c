@@ -70,9 +70,8 @@ note_witness(Raft *raft)
 	uint64_t id =
 		place < raft->configuration.member_count ? raft->configuration.members[place].id : 0;
 
-	if (id != raft->witness.id && (raft->witness.id == 0 || !FAULT(witness_replaced_at_once)))
+	if (id != raft->witness.id)
 		raft->witness = (RaftWitness){.id = id, .patience = RAFT_PATIENCE};
-	raft->witness.id = id;
 	raft->witness.place = place;
 	raft->witness.votes = id != 0 && raft_is_voter(raft, place);
 	/* A learner's response vouches only for the voters of that time (witness/check.h). */
@@ -120,8 +119,6 @@ raft_may_change(const Raft *raft)
 {
 	if (raft->role != ROLE_LEADER || raft->transfer_to != 0 || raft->witness.is_returning)
 		return false;
-	if (FAULT(second_change_early))
-		return true;
 	return raft->commit_index >= raft->term_first_index && raft->change_count == 0;
 }
 
@@ -151,29 +148,18 @@ raft_must_leave_commit(const Raft *raft)
 {
 	const RaftChange *shrink = raft_pending_shrink(raft);
 
-	return shrink != NULL && shrink->member_id == raft->member_id &&
-		   !FAULT(shrink_by_leaving_leader);
+	return shrink != NULL && shrink->member_id == raft->member_id;
 }
 
 void
 raft_note_change(Raft *raft, const RaftChange *change)
 {
-	Check(raft->change_count < RAFT_CHANGES_MAX || FAULT(second_change_early));
-	if (raft->change_count == RAFT_CHANGES_MAX)
-		return;
+	Check(raft->change_count < RAFT_CHANGES_MAX);
 	/* A change is in use or in this list, and the list is in the order of the log. */
-	Check((change->index > raft->commit_index || FAULT(committed_truncated)) &&
+	Check(change->index > raft->commit_index &&
 		  (raft->change_count == 0 || change->index > raft->changes[raft->change_count - 1].index));
 	raft->changes[raft->change_count++] = *change;
 	/* [witness-2] If this member's own addition was voided, another leader may add the same id. */
 	if (change->kind == CHANGE_ADD_WITNESS)
 		raft->added_witness = 0;
-	if (FAULT(change_used_at_append))
-	{
-		RaftConfiguration next = raft->configuration;
-
-		raft->change_count--;
-		if (raft_configuration_change(&next, change) == RUSD_OK)
-			raft_use_configuration(raft, &next);
-	}
 }

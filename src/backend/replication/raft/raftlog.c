@@ -85,7 +85,7 @@ raft_log_contradicts(const Raft *raft, RaftConflict entry, RaftUpdate *update)
 	uint64_t own = raft->commit_term;
 	bool contradicts;
 
-	if (entry.term == 0 || FAULT(committed_unchecked))
+	if (entry.term == 0)
 		return false;
 	if (entry.index > raft->commit_index)
 		contradicts = entry.term < own;
@@ -138,7 +138,7 @@ raft_log_create(Raft *raft)
 	if (is_tagged && term_untagged(raft->last_term) == term)
 		term = raft->last_term;
 	else if (is_tagged || raft->tags_terms)
-		term = term_tagged(term, FAULT(terms_repeat) ? 0 : (uint32_t) (raft->random >> 32));
+		term = term_tagged(term, (uint32_t) (raft->random >> 32));
 	raft_log_add(raft, raft->last_index + 1, term);
 }
 
@@ -146,15 +146,13 @@ void
 raft_log_truncate(Raft *raft, uint64_t index)
 {
 	/* What is committed or applied is never replaced. */
-	Check((index > raft->commit_index && index > raft->applied_index) ||
-		  FAULT(committed_truncated));
+	Check(index > raft->commit_index && index > raft->applied_index);
 	while (raft->run_count > 0 && raft_run(raft, raft->run_count - 1)->first_index >= index)
 		raft->run_count--;
 	while (raft->span_count > 0 && raft_span(raft, raft->span_count - 1)->last_index >= index)
 		raft->span_count--;
-	if (!FAULT(change_used_at_append))
-		while (raft->change_count > 0 && raft->changes[raft->change_count - 1].index >= index)
-			raft->change_count--;
+	while (raft->change_count > 0 && raft->changes[raft->change_count - 1].index >= index)
+		raft->change_count--;
 	raft->last_index = index - 1;
 	raft->joined_index = Min(raft->joined_index, raft->last_index);
 	raft->last_term = raft->run_count == 0 ? 0 : raft_run(raft, raft->run_count - 1)->term;
@@ -255,10 +253,6 @@ raft_durable_at(const Raft *raft, uint64_t index)
 {
 	uint32_t before;
 
-#ifdef USE_FAULTS
-	if (FAULT(acknowledged_by_index) && index <= raft->flushed_index)
-		return 0;
-#endif
 	if (index == 0)
 		return 0;
 	before = raft_spans_up_to(raft, index - 1);
@@ -281,8 +275,7 @@ raft_message(Raft *raft, RaftUpdate *update, RaftMessageKind kind, uint64_t to)
 							 .commit_index = raft->commit_index,
 							 .commit_term = raft->commit_term,
 							 .is_ill = raft_is_stalled(raft) || raft->is_ill ||
-									   raft_has_vote_floor(raft) ||
-									   (raft->is_cut_off && !FAULT(cut_off_looks_healthy)),
+									   raft_has_vote_floor(raft) || raft->is_cut_off,
 							 .depends_on = raft->hard_state_end};
 	return message;
 }

@@ -215,8 +215,7 @@ raft_return_to_members(Raft *raft, RaftUpdate *update)
 		!data_majority_satisfies(raft, has_whole_log))
 		return;
 	/* The slowest member has only now caught up, and the election must wait for its vote. */
-	if (!FAULT(return_forgets_latency))
-		note_usual_latency(raft);
+	note_usual_latency(raft);
 	raft_become_follower(raft, raft->hard_state.term, 0, update);
 	raft_campaign(raft, false, false, update);
 }
@@ -233,7 +232,7 @@ plan_return_to_members(Raft *raft, RaftUpdate *update)
 	uint32_t since_last = BACKOFF_RESET_TIMEOUTS * timeout - witness->calm_ticks;
 
 	if (witness->asked_term != raft->hard_state.term || raft->transfer_to != 0 ||
-		FAULT(witness_never_left) || !data_majority_satisfies(raft, is_nearly_caught_up))
+		!data_majority_satisfies(raft, is_nearly_caught_up))
 	{
 		witness->together_ticks = 0;
 		witness->is_returning = false;
@@ -247,7 +246,7 @@ plan_return_to_members(Raft *raft, RaftUpdate *update)
 		witness->is_returning = false;
 	}
 	else if (!witness->is_returning && witness->together_ticks >= RAFT_PATIENCE * timeout &&
-			 (since_last >= witness->patience * timeout || FAULT(return_without_backoff)))
+			 since_last >= witness->patience * timeout)
 	{
 		witness->patience =
 			witness->calm_ticks > 0 ? Min(2 * witness->patience, BACKOFF_MAX) : RAFT_PATIENCE;

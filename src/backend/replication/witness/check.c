@@ -6,7 +6,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "replication/witness/check.h"
 
 /* This does not parse as a record, so it denies the vote to every member. */
@@ -75,8 +74,7 @@ check_take_record(WitnessCheck *check, const WitnessStored *stored)
 	WitnessHealth health = witness_health_of(stored);
 
 	check->record = *stored;
-	if (health == WITNESS_MISSING && check->may_create &&
-		(!check->has_created || FAULT(witness_creator_repeats)))
+	if (health == WITNESS_MISSING && check->may_create && !check->has_created)
 	{
 		char text[WITNESS_TEXT_MAX];
 
@@ -185,7 +183,7 @@ bool
 witness_check_admits(WitnessCheck *check, const RaftMessage *vote_request)
 {
 	check->may_create |= vote_request->may_create;
-	if (!vote_request->to_learner || FAULT(witness_promoted_unconfirmed))
+	if (!vote_request->to_learner)
 		return true;
 	return check->health == WITNESS_USABLE && check->unconfirmed == 0 &&
 		   check->checked_index == check->configuration.index;
@@ -202,7 +200,7 @@ witness_fence_take(const WitnessReply *reply, WitnessRequest *request)
 	if (health == WITNESS_FENCED)
 		return RUSD_OK;
 	if (health == WITNESS_MISSING)
-		return FAULT(witness_missing_is_fenced) ? RUSD_OK : RUSD_NOT_FOUND;
+		return RUSD_NOT_FOUND;
 	request_replacement(request, reply->stored.number, FENCED_TEXT);
 	return RUSD_AGAIN;
 }

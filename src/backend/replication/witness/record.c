@@ -14,7 +14,6 @@
 
 #include <stdlib.h>
 
-#include "base/port/fault.h"
 #include "replication/witness/witness.h"
 
 /* ---- text ------------------------------------------------------------------------------------ */
@@ -72,12 +71,10 @@ witness_votes_for(const WitnessRecord *record, const RaftMessage *request)
 
 	/* There is one vote per term, and its recipient may repeat the request. */
 	if (term == record->term)
-		return request->from == record->member ||
-			   (FAULT(witness_votes_twice) && last_term >= record->log_term);
+		return request->from == record->member;
 	if (term < record->term)
 		return false;
-	if (last_term > record->term || FAULT(witness_compares_nothing) ||
-		(FAULT(witness_same_term) && last_term == record->term))
+	if (last_term > record->term)
 		return true;
 	/*
 	 * Accept the recorded member or the candidate that it votes for [raft-31], but not a copy of a

@@ -6,7 +6,6 @@
  */
 #include "rusd.h"
 
-#include "base/port/fault.h"
 #include "replication/witness/vote.h"
 
 static WitnessRequest
@@ -60,14 +59,7 @@ witness_vote_step(WitnessVote *vote, const WitnessReply *reply, WitnessRequest *
 
 	vote->known = reply->stored;
 	if (vote->known.number == 0)
-	{
-		if (!FAULT(witness_forgets))
-			return RUSD_NOT_FOUND;
-		*request = make_read_request(vote);
-		request->replaces = true;
-		(void) witness_text_write(&record, request->text);
-		return RUSD_AGAIN;
-	}
+		return RUSD_NOT_FOUND;
 	if (witness_text_read(vote->known.text, strlen(vote->known.text), &record) != RUSD_OK)
 		return RUSD_DAMAGED;
 	if (prepare_update(vote, &record, request))

@@ -18,7 +18,6 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/ipc/slot.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "checkpoint_int.h"
 
@@ -258,13 +257,9 @@ turn(Checkpointer *checkpointer)
 			return generation_take(checkpointer);
 		case PHASE_FLUSH:
 			if (atomic_load_explicit(&checkpointer->shm->positions->flushed, memory_order_acquire) <
-					checkpointer->root_applied.position &&
-				!FAULT(checkpoint_ahead_of_log))
+				checkpointer->root_applied.position)
 				return RUSD_AGAIN;
 			checkpointer->phase = PHASE_CONTROL;
-			if (FAULT(applied_ahead_of_state))
-				checkpointer->new_record.root.applied_index =
-					atomic_load(&checkpointer->shm->positions->applied_index);
 			return RUSD_OK;
 		case PHASE_CONTROL:
 			return checkpoint_finish(checkpointer);

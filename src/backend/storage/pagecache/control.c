@@ -12,7 +12,6 @@
 #include <fcntl.h>
 
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/port/smallfile.h"
 #include "pagecache_int.h"
 #include "storage/pagecache/checkpoint.h"
@@ -89,7 +88,7 @@ read_file(FileOps *fs, bool make_durable, ControlRecord *record)
 	if (file < 0)
 		return fs_status(file);
 	result = control_read_newest(fs, file, &found, &newest);
-	if (result == 0 && newest >= 0 && make_durable && !FAULT(control_not_synced))
+	if (result == 0 && newest >= 0 && make_durable)
 		result = write_again(fs, file, &found, newest);
 	fs->close(fs, file);
 	if (result < 0)

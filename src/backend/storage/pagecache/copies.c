@@ -19,7 +19,6 @@
 #include <sys/mman.h>
 
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/port/mapped.h"
 #include "base/utils/log.h"
 #include "pagecache_int.h"
@@ -82,7 +81,7 @@ copy_and_verify(const Shm *shm, uint64_t number, uint64_t birth, PageIsSane is_s
 
 	if (!mapped_copy(copy, shm->file_pages + page_offset(number), page_length(number)))
 		return "I/O error or truncated file";
-	defect = FAULT(page_verified_once) ? NULL : page_defect(copy, number, is_sane);
+	defect = page_defect(copy, number, is_sane);
 	return defect == NULL && copy->birth != birth ? DEFECT_STALE : defect;
 }
 
@@ -109,9 +108,7 @@ page_copy(PageAccess *access, uint32_t set, uint64_t number, uint64_t birth, Pag
 			return is_sane != NULL ? RUSD_AGAIN : corrupt_report(access, number, birth, defect);
 		}
 	}
-	*page = FAULT(page_verified_in_place)
-				? (const PageHeader *) (shm->file_pages + page_offset(number))
-				: copy;
+	*page = copy;
 	return RUSD_OK;
 }
 

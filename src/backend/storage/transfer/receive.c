@@ -21,7 +21,6 @@
 #include "base/ipc/requests.h"
 #include "base/ipc/root.h"
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/port/smallfile.h"
 #include "base/utils/log.h"
 #include "storage/btree/btree.h"
@@ -182,8 +181,7 @@ transfer_receive_create(Shm *shm, FileOps *fs, TransferReceive **result)
 	Status status;
 
 	shm_install_read(shm, &order);
-	if (order.count != atomic_load_explicit(&shm->requests->install_done, memory_order_acquire) &&
-		!FAULT(snapshots_in_succession))
+	if (order.count != atomic_load_explicit(&shm->requests->install_done, memory_order_acquire))
 		return RUSD_AGAIN;
 	receive = calloc(1, sizeof(*receive));
 	if (receive == NULL)

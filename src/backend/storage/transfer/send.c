@@ -17,7 +17,6 @@
 #include "base/ipc/repairs.h"
 #include "base/ipc/root.h"
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "storage/btree/btree.h"
 #include "storage/store/store.h"
@@ -193,7 +192,7 @@ transfer_may_repair(PageAccess *access, uint64_t index)
 		return RUSD_DAMAGED;
 	if (snapshot_pin(access, &snapshot) != RUSD_OK)
 		return RUSD_AGAIN;
-	if (snapshot.root.applied_index < index && !FAULT(repair_installs_older))
+	if (snapshot.root.applied_index < index)
 		status = RUSD_AGAIN;
 	else if ((snapshot.root.alarms & ROOT_ALARM_CORRUPT) != 0)
 		status = store_has_corrupt_alarm(&snapshot, shm->recovered->member_id, &differs);

@@ -17,7 +17,6 @@
 
 #include "base/format/entry.h"
 #include "base/ipc/positions.h"
-#include "base/port/fault.h"
 #include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "wal_int.h"
@@ -472,8 +471,7 @@ is_void(WalReader *reader, const WalRecordHeader *record)
 		memmove(reader->regressions, reader->regressions + passed,
 				reader->regression_count * sizeof(Regression));
 	}
-	return reader->regression_count > 0 && reader->regressions[0].index <= record->index &&
-		   !FAULT(voided_kept);
+	return reader->regression_count > 0 && reader->regressions[0].index <= record->index;
 }
 
 Status

@@ -13,7 +13,6 @@
 #include <fcntl.h>
 
 #include "base/ipc/inject.h"
-#include "base/port/fault.h"
 #include "storage/wal/repair.h"
 #include "wal_int.h"
 
@@ -49,8 +48,6 @@ wal_raise_floor(FileOps *fs, WalState *state, const NodeRecovered *checkpoint)
 	wal_scanner_close(&scanner);
 	last = (VoteFloor){term_untagged(scanner.last_term), scanner.last_index};
 	committed = (VoteFloor){term_untagged(stored->commit_term), stored->commit_index};
-	if (FAULT(floor_from_remaining_wal))
-		floor.term = Max(term_untagged(checkpoint->applied_term), BOOTSTRAP_TERM);
 	/*
 	 * Only the last entry of an unbroken chain is an upper bound: a lost batch may have had any
 	 * index, or a later term.  A commit beyond it shows a snapshot that the checkpoint lacks.
@@ -121,8 +118,6 @@ wal_rebuild(FileOps *fs, const WalState *state, const NodeRecovered *checkpoint)
 
 	if (status != RUSD_OK)
 		return status;
-	if (FAULT(vote_dropped_with_wal))
-		header.hard_state.vote = 0;
 	if (count > 0)
 	{
 		header.sequence = Max(header.sequence, names[count - 1].sequence + 1);

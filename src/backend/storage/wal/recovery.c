@@ -11,7 +11,6 @@
 
 #include "base/format/entry.h"
 #include "base/format/membership.h"
-#include "base/port/fault.h"
 #include "base/utils/advice.h"
 #include "base/utils/array.h"
 #include "base/utils/log.h"
@@ -183,7 +182,7 @@ advance_commit(Recovery *recovery, uint64_t commit_index)
 	{
 		const BatchEnd *end = &recovery->ends[recovery->end_first];
 
-		if (end->last_index > commit_index && !FAULT(replay_past_commit))
+		if (end->last_index > commit_index)
 			break;
 		recovery->result->commit_position = end->position;
 	}
@@ -210,8 +209,6 @@ scan_wal(Recovery *recovery)
 	Status status = wal_scanner_open(scanner);
 
 	recovery->listed = scanner->count;
-	if (FAULT(wal_state_ignored))
-		scanner->flushed = 0;
 	if (status == RUSD_OK)
 		status = wal_scanner_rewind(scanner);
 	if (status != RUSD_OK)
@@ -223,8 +220,6 @@ scan_wal(Recovery *recovery)
 		scanner->count = scanner->next;
 	else if (status != RUSD_OK)
 		return status;
-	if (scanner->is_torn && FAULT(torn_tail_refused))
-		return wal_scanner_report(scanner, WAL_FAULT_LOST, scanner->sequence, "torn write");
 	return wal_scanner_finish(scanner);
 }
 
@@ -262,12 +257,6 @@ update_state_body(Recovery *recovery)
 	body->segment_bytes = recovery->scanner.newest.segment_bytes;
 	body->directory_version = result->directory_version;
 	body->program_level = RUSD_LEVEL;
-	if (FAULT(floor_not_durable) && (body->flags & WAL_STATE_REBUILDING) == 0)
-		body->floor = (VoteFloor){0};
-	if (FAULT(torn_tail_sets_floor) && recovery->scanner.is_torn)
-		body->floor = (VoteFloor){body->term, VOTE_FLOOR_INFINITE};
-	if (FAULT(repair_count_not_durable))
-		memset(body->repaired_at, 0, sizeof(body->repaired_at));
 	body->flags &= ~(uint32_t) WAL_STATE_REBUILDING;
 	wal_state_set_members(state, &result->configuration);
 	/* The lost file may have held a floor.  During a repair the configuration may be outdated. */

@@ -25,7 +25,6 @@
 #include "base/ipc/marks.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/slot.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "wal_int.h"
 
@@ -220,7 +219,7 @@ wal_writer_publish_commit(WalWriter *writer)
 	uint64_t floor = 0;
 	bool known = shm_bounds_read(shm, &ceiling, &floor);
 
-	if (known && floor != 0 && (writer->flushed >= floor || FAULT(published_below_floor)) &&
+	if (known && floor != 0 && writer->flushed >= floor &&
 		Min(writer->flushed, ceiling) > writer->committed)
 	{
 		/*
@@ -321,8 +320,7 @@ take_vote(WalWriter *writer, uint64_t from, uint64_t end)
 		if (found != NULL)
 		{
 			/* Both copies get it, or one bad block could take the vote from a WAL repair. */
-			if (!FAULT(vote_before_wal_state))
-				writer->keeper.is_dirty |= body->term != found->term || body->vote != found->vote;
+			writer->keeper.is_dirty |= body->term != found->term || body->vote != found->vote;
 			body->term = found->term;
 			body->vote = found->vote;
 		}
@@ -346,8 +344,7 @@ cover_range(WalWriter *writer, uint64_t from, uint64_t end)
 
 	if (has_vote)
 		take_vote(writer, from, end);
-	if ((opens_segment && !FAULT(segment_before_wal_state)) ||
-		(has_vote && !FAULT(vote_before_wal_state)))
+	if (opens_segment || has_vote)
 		return record_flushed(writer, end);
 	writer->state_due_ns =
 		is_idle_mark ? 0 : Min(writer->state_due_ns, writer->now_ns + STATE_DELAY_NS);
@@ -379,8 +376,6 @@ write_range(WalWriter *writer, uint64_t end)
 	observe(shm->areas[PROC_WALWRITER], WAL_WRITE,
 			writer->clock->monotonic_ns(writer->clock) - began);
 	atomic_store_explicit(&shm->positions->written, end, memory_order_release);
-	if (FAULT(wal_state_ahead_of_sync))
-		(void) record_flushed(writer, end);
 	status = wal_writer_sync_file(writer);
 	if (status == RUSD_OK)
 		status = cover_range(writer, from, end);

@@ -11,7 +11,6 @@
 #define HISTORY_FENCE_H
 
 #include "base/ipc/requests.h"
-#include "base/port/fault.h"
 #include "base/port/fs.h"
 #include "base/utils/config.h"
 
@@ -32,7 +31,7 @@ extern Status fence_resume(Shm *shm, FileOps *fs);
 static inline bool
 fence_delays_serving(const Shm *shm, uint64_t now_ns, uint64_t *deadline_ns)
 {
-	if (atomic_load(&shm->requests->fence_pending) == 0 || FAULT(witness_serve_before_fence))
+	if (atomic_load(&shm->requests->fence_pending) == 0)
 		return false;
 	if (*deadline_ns == 0)
 		*deadline_ns = now_ns + FENCE_WAIT_NS;

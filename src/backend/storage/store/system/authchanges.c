@@ -8,7 +8,6 @@
 
 #include "../store_int.h"
 #include "base/ipc/tokens.h"
-#include "base/port/fault.h"
 
 /*
  * No member accepts more users than this.  All members must have the same limit, so never change
@@ -447,24 +446,6 @@ static AuthApply *const actions[AUTH_ACTION_END] = {
 	[AUTH_ROLE_FORBID] = auth_role_forbid,
 };
 
-static bool
-fault_hides_withdrawal(const AuthEntry *entry)
-{
-	bool is_root = compare_bytes(entry->second, auth_root) == 0;
-	const bool hides[AUTH_ACTION_END] = {
-		[AUTH_ENABLE] = FAULT(anonymous_stays),
-		[AUTH_USER_DELETE] = FAULT(deleted_user_stays),
-		[AUTH_USER_PASSWORD] = FAULT(old_password_stays),
-		[AUTH_USER_REVOKE] =
-			(FAULT(root_role_stays) && is_root) || (FAULT(revoked_role_stays) && !is_root),
-		[AUTH_ROLE_DELETE] = FAULT(deleted_role_stays),
-		[AUTH_ROLE_PERMIT] = FAULT(lowered_permission_stays),
-		[AUTH_ROLE_FORBID] = FAULT(revoked_permission_stays),
-	};
-
-	return hides[entry->action];
-}
-
 Status
 auth_apply(Store *store, const AuthEntry *entry, Status *verdict)
 {
@@ -474,8 +455,6 @@ auth_apply(Store *store, const AuthEntry *entry, Status *verdict)
 
 	store_building(store, &change.snapshot);
 	status = actions[entry->action](&change, verdict);
-	if (fault_hides_withdrawal(entry))
-		store->withdrawn = 0;
 	arena_destroy(&arena);
 	return status;
 }

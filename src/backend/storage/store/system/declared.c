@@ -11,7 +11,6 @@
 
 #include "../store_int.h"
 #include "base/port/crc32c.h"
-#include "base/port/fault.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "base/utils/match.h"
@@ -268,5 +267,5 @@ roster_count_undeclared(const Roster *roster)
 	for (const RosterMember *member = roster->members; member < roster->members + roster->count;
 		 member++)
 		count += member->declared == DECLARED_NONE && !member->is_learner && !member->is_witness;
-	return FAULT(auto_hook_does_not_wait) ? 0 : count;
+	return count;
 }

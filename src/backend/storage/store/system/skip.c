@@ -10,7 +10,6 @@
 #include "rusd.h"
 
 #include "../store_int.h"
-#include "base/port/fault.h"
 #include "base/utils/log.h"
 #include "storage/store/events.h"
 #include "storage/store/skip.h"
@@ -40,7 +39,7 @@ skip_check_read(const Snapshot *snapshot, int64_t revision)
 	Status status;
 
 	if (revision <= 0 || revision >= snapshot->root.revision ||
-		likely(revision >= skip_floor(snapshot->access->shm)) || FAULT(gap_is_readable))
+		likely(revision >= skip_floor(snapshot->access->shm)))
 		return RUSD_OK;
 	status = changes_first(&walk, snapshot, revision);
 	if (status == RUSD_END || (status == RUSD_OK && walk.change.main - 1 > revision))
@@ -90,9 +89,8 @@ skip_to(Store *store, int64_t clock, int64_t due_above)
 	Status status;
 
 	store->state.revision = skip_target(clock, from);
-	if (!FAULT(skip_keeps_auth))
-		store->auth.revision = (uint64_t) skip_target(
-			store->state.revision, (int64_t) Min(store->auth.revision, INT64_MAX));
+	store->auth.revision = (uint64_t) skip_target(store->state.revision,
+												  (int64_t) Min(store->auth.revision, INT64_MAX));
 	/* Also in a replay, which is where the entry of a forcing is first applied. */
 	skip_warn_if_behind(clock, from);
 	log_info("skipped the revisions that a lost history may have issued",
@@ -122,7 +120,7 @@ apply_skip(Store *store, const EntryBody *body, ApplyResult *result)
 Status
 skip_promote(Store *store, int64_t clock)
 {
-	if (clock != 0 && !FAULT(promotion_keeps_revision))
+	if (clock != 0)
 		return skip_to(store, clock, 0);
 	return store->skip.due_above != 0
 			   ? store_import_skip(store, (SkipRecord){.floor = store->skip.floor})

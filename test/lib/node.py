@@ -609,11 +609,9 @@ class Client:
 
     def call(self, method: str, request: Any, timeout: float = PATIENCE) -> Any:
         """Does not use begin(), because a future starts a thread, which doubles the CPU time of a call."""
-        deadline = time.monotonic() + timeout
         try:
             return self.unary(method)(request, timeout=timeout, metadata=self.metadata)
         except self.grpc.RpcError as error:
-            error.time_remaining = lambda: max(deadline - time.monotonic(), 0)          # as a future has it, for error_of()
             if not is_stale_errno(error.details() or ""):
                 raise
         return self.connect(timeout).unary(method)(request, timeout=timeout, metadata=self.metadata)
@@ -670,11 +668,7 @@ def error_of(call: Callable[..., Any], *arguments: Any, **named: Any) -> tuple[s
         call(*arguments, **named)
         return None
     except grpc.RpcError as error:
-        text = text_of(error)
-        # Like etcd, rusd resets a stream at its deadline.  grpc compares that with a cached time, which may be old on a busy machine.
-        if text == "Received RST_STREAM with error code 8" and hasattr(error, "time_remaining") and error.time_remaining() == 0:
-            return "DEADLINE_EXCEEDED", text
-        return error.code().name, text
+        return error.code().name, text_of(error)
 
 
 HAPPENED = ("etcdserver: member not found", "etcdserver: Peer URLs already exists", "etcdserver: can only promote a learner member")

@@ -288,7 +288,7 @@ test_stream_is_given_up(void **state)
 		assert_int_equal(stream_message(streams[i]), RUSD_OK);
 	}
 	call_end(streams[0]);
-	streams[1]->call.is_late = true;
+	streams[1]->call.code = GRPC_DEADLINE_EXCEEDED;
 	call_end(streams[1]);
 	atomic_store(&fixture->shm->root->oldest_allowed_root, store_root(fixture->store)->number + 1);
 	assert_int_equal(stream_message(streams[2]), RUSD_SNAPSHOT_ENDED);

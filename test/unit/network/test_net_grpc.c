@@ -930,14 +930,13 @@ deadline_ends_a_running_call(void **state)
 	/* For the client the call is over.  The handler is told when the stream is closed. */
 	net_call_reply_bytes(kept, NULL, 0);
 	peer_pump(peer);
-	assert_true(second->was_reset);
-	assert_int_equal(second->reset_code, NGHTTP2_CANCEL);
+	assert_failed(second, "200", "4", "context deadline exceeded");
 	assert_int_equal(peer->closed_calls, 1);
 	assert_false(first->closed);
 	peer->now_ns += SECOND * 3 / 2;
 	assert_true(net_session_timers(peer->server, peer->now_ns) > peer->now_ns + 1000 * SECOND);
 	peer_pump(peer);
-	assert_true(first->was_reset);
+	assert_failed(first, "200", "4", "context deadline exceeded");
 	assert_int_equal(peer->closed_calls, 2);
 }
 

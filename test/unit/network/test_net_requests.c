@@ -86,7 +86,7 @@ on_close(Peer *self, NetCall *of)
 	if (of->message.length > 0)
 		assert_int_not_equal(sum, 0);
 	assert_non_null(of->path);
-	tell("closed%s", of->is_late ? " late" : "");
+	tell("closed");
 	if (of->code != 0)
 		tell(" %d", of->code);
 	tell(" ");
@@ -760,9 +760,8 @@ deadline_ends_a_stream(void **state)
 	peer->now_ns++;
 	(void) net_session_timers(peer->server, peer->now_ns);
 	peer_pump(peer);
-	assert_true(stream->was_reset);
-	assert_int_equal(stream->reset_code, NGHTTP2_CANCEL);
-	assert_told("closed late ");
+	assert_failed(stream, "200", "4", "context deadline exceeded");
+	assert_told("closed 4 ");
 	/* The deadline had passed before the call arrived. */
 	stream = open_with_timeout("0n");
 	assert_failed(stream, "200", "4", "context deadline exceeded");

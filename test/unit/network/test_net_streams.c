@@ -287,30 +287,54 @@ client_may_give_up(void **state)
 	assert_int_equal(net_session_streams(peer->server), 0);
 }
 
-static void
-deadline_ends_a_stream(void **state)
+/* Returns a stream of three messages so far, whose deadline has just passed. */
+static PeerStream *
+stream_past_deadline(Messages *messages, uint32_t window)
 {
 	static const uint8_t body[] = {0, 0, 0, 0, 1, 'a'};
+	nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window};
 	PeerRequest request = {.body = body, .length = sizeof(body), .more_count = 1};
-	Messages messages = make_messages(10);
 	PeerStream *stream;
 
-	(void) state;
 	peer->on_call = keep_call;
 	peer_init(peer, NULL);
+	assert_int_equal(nghttp2_submit_settings(peer->client, 0, &entry, 1), 0);
 	request.more[0] = peer_header("grpc-timeout", "1S");
 	stream = peer_submit(peer, &request);
 	peer_pump(peer);
-	messages.allowed = 3;
-	net_call_reply_stream(kept, &messages.source);
+	messages->allowed = 3;
+	net_call_reply_stream(kept, &messages->source);
 	peer_pump(peer);
 	assert_false(stream->closed);
 	peer->now_ns += SECOND;
 	(void) net_session_timers(peer->server, peer->now_ns);
 	peer_pump(peer);
+	assert_int_equal(messages->closed, 1);
+	return stream;
+}
+
+static void
+deadline_ends_a_stream(void **state)
+{
+	Messages messages = make_messages(10);
+	PeerStream *stream = stream_past_deadline(&messages, 65535);
+
+	(void) state;
+	assert_true(stream->closed && stream->ended);
+	assert_false(stream->was_reset);
+	assert_string_equal(stream->grpc_status, "4");
+	assert_messages(stream, 3);
+}
+
+static void
+deadline_resets_a_blocked_stream(void **state)
+{
+	Messages messages = make_messages(10);
+	PeerStream *stream = stream_past_deadline(&messages, 0);
+
+	(void) state;
 	assert_true(stream->was_reset);
 	assert_int_equal(stream->reset_code, NGHTTP2_CANCEL);
-	assert_int_equal(messages.closed, 1);
 }
 
 static void
@@ -651,6 +675,7 @@ main(void)
 		TEST(stream_may_end_with_a_status),
 		TEST(client_may_give_up),
 		TEST(deadline_ends_a_stream),
+		TEST(deadline_resets_a_blocked_stream),
 		TEST(client_that_goes_on_is_told_to_stop),
 		TEST(compressed_messages_are_taken),
 		TEST(bombs_are_refused),

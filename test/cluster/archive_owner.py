@@ -19,6 +19,7 @@ from autocluster import waits
 from buckets import RESTORE, content, started
 from node import PATIENCE, Client, Node, wait_until
 from paste import obey, quoted
+from restorable import wait_restorable
 from skips import KEEP_REVISION, last_skip
 from volumes import tmpfs
 
@@ -37,7 +38,8 @@ def raises(member, condition):
 
 
 def archived(member, revision):
-    wait_until(lambda: member.metrics()["rusd_archive_revision"] == revision, "revision %d is archived" % revision, every=0.1)
+    """The member must report no later revision, such as one of an abandoned history."""
+    assert wait_restorable(revision, member) == revision
 
 
 def copy_volumes(pods):

@@ -18,6 +18,7 @@ import pytest
 from autocluster import lose_volume, page, waits
 from buckets import RESTORE, minio, shell, site, started, top  # noqa: F401
 from node import PATIENCE, wait_until
+from restorable import wait_restorable
 
 pytestmark = pytest.mark.slow
 
@@ -225,8 +226,7 @@ def test_forcing_reads_the_archive(site, flag, how):  # noqa: F811
     pods.begin(2)
     for name in "stale", "current":
         wait_until(lambda: pods.poll("put", "key", "x").returncode == 0, "the cluster serves", every=0.1)
-        revision = pods.state()[1].revision
-        wait_until(lambda: any(m.metrics()["rusd_archive_revision"] >= revision for m in pods.all), "the key is archived", every=0.1)  # noqa: B023
+        wait_restorable(pods.state()[1].revision, *pods.all)
         seed.stop(how)
         shutil.copytree(seed.data, pods.top / name)
         if name == "stale":

@@ -11,6 +11,7 @@ from autocluster import AUTO, lose_volume
 from buckets import minio, shell  # noqa: F401
 from comparisons import check_restored, expected
 from node import wait_until
+from restorable import wait_restorable
 from stored import HERE, unpack
 from upgrades import LAST, released
 
@@ -77,7 +78,7 @@ def test_upgrade_and_rollback(shell, minio, program):  # noqa: F811
     save("rolled-back")
     node.stop()
     start(program)
-    wait_until(lambda: node.metrics()["rusd_archive_revision"], "the history is current", every=0.2)
+    wait_restorable(1, node)
     save("upgraded-in-place")
     add_two_histories(program, "new")
     restore(program)

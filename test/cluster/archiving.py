@@ -15,7 +15,8 @@ import pytest
 
 from archivedirs import QUICK, Archive, keys_of, kill, pasted, put, reports, restored
 from cluster import Cluster
-from node import Client, Node, check, children_of, wait_until
+from node import Client, Node, check, children_of, missing, wait_until
+from restorable import wait_restorable
 from volumes import tmpfs
 
 pytestmark = pytest.mark.slow
@@ -324,8 +325,30 @@ def test_full_archive_expires(program: str, ctl: str, place: str, interval: str)
         node.start()
         put(node, b"b")
         wait_until(lambda: oldest not in archive.files(".db"), "the surplus backups expire", every=0.1)
-        revision = put(node, b"c")
-        wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "archiving resumes", every=0.1)
+        wait_restorable(put(node, b"c"), node)
+
+
+@pytest.mark.parametrize("flag", ["--archive-dir={0}", "--archive-remote={0}", "--archive-command=cp %p {0}/.%f && mv {0}/.%f {0}/%f"],
+                         ids=["dir", "remote", "command"])
+def test_restorable_without_later_backups(program: str, ctl: str, tmp_path, flag: str) -> None:
+    """Backups overtake the parts here, which must not end wait_restorable() early."""
+    if "remote" in flag and not shutil.which("rclone"):
+        missing("rclone")
+    kept = Archive(ctl, tempfile.mkdtemp())
+    with Node(program, [flag.format(tmp_path), "--backup-interval=1h", "--backup-keep=0", *QUICK]) as node:
+        wait_restorable(1, node)
+        first, = tmp_path.rglob("[!.]*.db")
+        shutil.copy(first, kept.place)
+        node.stop()
+        node.flags += ["--backup-interval=1s", "--archive-timeout=4s"]
+        node.start()
+        wait_restorable(1, node)
+        revision = put(node, b"key")
+        wait_restorable(revision, node)
+        for part in tmp_path.rglob("[!.]*.part"):
+            shutil.copy(part, kept.place)
+    with restored(kept, program, "--to-revision=%d" % revision) as copy:
+        assert keys_of(copy) == [b"key"]
 
 
 @pytest.mark.parametrize("lost", ["all", "first", "emptied", "directory"])

@@ -16,6 +16,7 @@ from autocluster import AUTO, waits
 from bad_data import begun, spoil
 from node import PATIENCE, Client, Node, wait_until
 from paste import logged, obey, paste, quoted
+from restorable import wait_restorable
 
 pytestmark = pytest.mark.slow
 
@@ -82,8 +83,7 @@ def test_credentials_in_a_remote_are_not_printed(program, ctl, tmp_path):
     archive.mkdir()
     with Node(program, ["--archive-dir=%s" % archive, "--backup-interval=1h", *QUICK]) as node:
         for key in b"a", b"b", b"c", b"d":
-            revision = put(node, key)
-            wait_until(lambda revision=revision: node.metrics()["rusd_archive_revision"] >= revision, "the write is archived", every=0.1)
+            wait_restorable(put(node, key), node)
     sorted(archive.glob("*.part"))[-2].unlink()
     failed = paste(ctl, "rusdctl snapshot restore --data-dir=new --initial-cluster-token=new --archive-remote=:local,description=hunter2:archive", tmp_path)
     assert "--archive-remote=REMOTE:PATH --to-revision" in failed.stderr and "hunter2" not in failed.stderr, failed.stderr

@@ -31,6 +31,7 @@ import pytest
 from cluster import Cluster
 from node import PATIENCE, Client, Node, check, error_of, free_ports, kill_together, missing, noise, wait_bootstrapped, wait_until
 from page_edits import BUMP, CORRUPT, KEYS, PAGE, SECTOR, overwrite, reseal
+from restorable import wait_restorable
 from tiers import amounts
 
 pytestmark = pytest.mark.slow
@@ -576,7 +577,7 @@ def test_forced_member_with_a_bucket(world: World, fault: str) -> None:
         with connect(node) as client:
             revision = [client.put(key, key + b"-value").header.revision for key in keys][-1]
         if archiving[0] in node.flags:
-            wait_until(lambda: node.metrics()["rusd_archive_revision"] >= revision, "the keys are archived", every=0.1)
+            wait_restorable(revision, node)
 
     with Node(world.server, FLAGS + archiving) as node:
         # An absent member would delay the history ID, and with it the archive.

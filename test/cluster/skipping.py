@@ -23,6 +23,7 @@ from comparisons import as_root, compare, raise_level, write
 from frames import END_HEADERS, HEADERS, SETTINGS, field, frame
 from node import change_members, error_of, wait_until
 from older_data import errors_of, unpack_older, witness_in
+from restorable import wait_restorable
 from stored import HERE as SETS, PEER_PORT, Member, State, administer, peer_url, take_addresses, unpack
 from upgrades import LAST, LAST_LEVEL, LEVEL, TOO_OLD, ask_ctl, raised, refused_by_its_directory, released, version_of
 from writers import hashes_agree
@@ -121,12 +122,13 @@ def test_witness_and_lagging_archive(options, directory: str) -> None:
         start(options.server, *members)
         revision = put(m0, b"g")
         for member in members:
-            wait_until(lambda m=member: m.metrics()["rusd_archive_revision"] >= revision and not errors_of(m), "the archive catches up", every=0.1)
+            wait_restorable(revision, member)
+            wait_until(lambda m=member: not errors_of(m), "the member is healthy", every=0.1)
             assert keys_of(member) == [b"a", b"b", b"c", b"d", b"e", b"f", b"g"]
             assert member.metrics()['rusd_archive_files_total{result="failed"}'] == 0
         hashes_agree(members)
         expected = state_of(m0)
-        # A new backup may have archived the last write before its part.  A stop copies that part, and nobody replaces the backups below.
+        # A running member would replace the backups that are removed below.
         for member in members:
             member.stop()
         stated, true = levels_of_parts(archive.place)

@@ -16,6 +16,7 @@ import pytest
 from autocluster import AUTO, Pods, lose_volume
 from cluster import STEADY_MS
 from node import PATIENCE, TOP, Client, Node, free_ports, missing, wait_until
+from restorable import wait_restorable
 
 RESTORE = "--restore-from-archive"
 # Logs each call with its input, and delays those that match a line of the file "hold".
@@ -123,19 +124,11 @@ def site(options, top):
         yield lambda count, *flags: stack.enter_context(Site(options, top, count, flags))
 
 
-def has_stored_backup(member):
-    """With a short interval and a slow rclone, a later backup is always staged.  But the first file that is stored is a backup [archive-11]."""
-    metrics = member.metrics()
-    is_staged = any(pathlib.Path(member.stored, "archive").glob("*.db*"))
-    return metrics["rusd_archive_revision"] > 0 and (metrics['rusd_archive_files_total{result="archived"}'] > 0 or not is_staged)
-
-
 def started(site, *flags, count=1):
     pods = site(count, *flags)
     pods.begin(count)
-    # Several members may store the first backup, and the local backend of rclone 1.60 overwrites it in place.
-    for m in pods.all if count > 1 else ():
-        wait_until(lambda: has_stored_backup(m), "%s has stored its first backup" % m.name, every=0.1)  # noqa: B023
+    if count > 1:
+        wait_restorable(1, *pods.all)
     pods.backed_up(1)
     return pods
 

@@ -17,6 +17,7 @@ from archivedirs import QUICK, Archive, put
 from content import permit_in_parts
 from node import Client, Node, change_members, kill_together, send, wait_bootstrapped, wait_until
 from older_data import OLDER, SMALL_WAL, WITNESS, errors_of, lower, witness_in
+from restorable import wait_restorable
 from stored import Member, take_addresses
 from upgrades import released
 from witnesses import ALONE, witness_id
@@ -58,8 +59,7 @@ def test_witness(options, directory):
         change_members(client, "MemberPromote", client.message("MemberPromoteRequest", ID=witness_id(m0)))
         wait_until(lambda: not any(map(errors_of, members)), "both members reach the witness")
         for key, last_archiver in (b"a", m1), (b"b", None), (b"c", m0):
-            revision, watched = put(m0, key), last_archiver or m0
-            wait_until(lambda r=revision, m=watched: m.metrics()["rusd_archive_revision"] >= r, "the key is archived")
+            wait_restorable(put(m0, key), last_archiver or m0)
             send(last_archiver.of_kind("archiver") if last_archiver else [], signal.SIGSTOP)
         put(m1, b"d")
         kill_together([m1], random.Random(0))

@@ -78,7 +78,7 @@ $(call cluster, wal-repair,   wal_repair)
 $(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover watches witness,$(call cluster,$(name),$(name)))
 
 SIMULATE := test/sim/simulate.py
-SIMULATOR = $(if $(FAULT),faults-build,$(BUILD)/test/sim/simulator)
+SIMULATOR = $(BUILD)/test/sim/simulator
 $(call suite, check-sim,            $$(SIMULATOR),    $(SIMULATE)::test_clusters)
 $(call suite, check-sim-disasters,  $$(SIMULATOR),    $(SIMULATE)::test_disasters)
 $(call suite, check-sim-repairs,    $$(SIMULATOR),    $(SIMULATE)::test_repairs)
@@ -88,9 +88,7 @@ $(call suite, check-sim-archive,    $(SIM_PROGRAMS),  $(SIMULATE)::test_archive)
 $(call suite, check-sim-raft,       $(SIM_PROGRAMS),  $(SIMULATE) -k test_raft_core)
 $(call suite, check-sim-wal,        $(SIM_PROGRAMS),  $(SIMULATE)::test_wal_crash)
 $(call suite, check-scenarios,      $(SIM_PROGRAMS),  $(SIMULATE)::test_scenarios)
-$(call suite, check-mutations,      faults-build,     test/sim/mutations.py $$(ALL_OFFLINE) $$(if $$(FAULT),-k '$$(FAULT)'))
-$(call suite, check-mutations-core, faults-build,     test/sim/mutations.py::test_core)
-$(call suite, check-mutations-unit, faults-build,     test/sim/mutations.py::test_by_unit_test)
+$(call suite, check-mutations,      mutation-programs,  --tiers=long test/mutations test/cluster/withdrawal.py::test_mutation)
 
 # One suite with its long tier.
 check-%-long:
@@ -138,7 +136,7 @@ SHARDS := $(ASAN_SHARDS:%=asan-%) asan-units modes clang fuzz compat libraries c
 SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
 
 $(call suite, shard-corruption,  all,               --tiers=long test/cluster/corruption.py)
-$(call suite, shard-mutations,   all faults-build,  --tiers=long test/sim/mutations.py test/operator/sensitivity.py test/cluster/withdrawal.py::test_mutation)
+$(call suite, shard-mutations,   all mutation-programs,  --tiers=long test/mutations test/operator/sensitivity.py test/cluster/withdrawal.py::test_mutation)
 # Compiling is a large part of a sanitized shard, so only one of them builds the test programs.
 COMPILED_TESTS := test/unit test/sim test/fuzz
 $(call suite, check-compiled,  unit-programs fuzz-programs $(SIM_PROGRAMS),  $(COMPILED_TESTS))

@@ -16,7 +16,8 @@ import pytest
 import peerlinks
 from certs import Authority
 from cluster import Cluster
-from node import DEDICATED, POOLED, TOP, Client, Failure, free_ports, noise, wait_until
+from mutants import caught_by, mutant
+from node import DEDICATED, POOLED, Client, Failure, free_ports, noise, wait_until
 from opencalls import PLACES, READ, message
 from opencalls import Campaign, KeepAlive, LockWait, Observer, RangeStream, Watches
 from withdrawal_model import Session, World
@@ -25,7 +26,6 @@ pytestmark = pytest.mark.slow
 
 CHANGES = ["delete_user", "replace_user", "change_password", "revoke_role", "revoke_root", "delete_role", "revoke_permission", "lower_permission", "enable",
            "revoke_certificate"]
-MUTATIONS = [line.split() for line in Path(TOP, "test/sim/mutations.txt").read_text().splitlines() if " withdrawal/" in line and line[0] != "#"]
 
 
 @contextlib.contextmanager
@@ -117,12 +117,11 @@ def test_change_in_a_raft_snapshot(program, directory, seed):
 
 @pytest.mark.long
 @pytest.mark.plain
-@pytest.mark.parametrize("name, where", [row[:2] for row in MUTATIONS])
-def test_mutation(build, directory, name, where):
-    change = where.partition("/")[2]
-    with world_of(build + "-faults/rusd_mutant", directory, 1, tokens="jwt") as world:
+@pytest.mark.parametrize("name, change", caught_by("withdrawal"))
+def test_mutation(build, directory, name, change):
+    with world_of(build + "/rusd", directory, 1, tokens="jwt") as world:
         world.run([change], idle_share=0)
-    with world_of(build + "-faults/rusd_mutant", directory, 1, tokens="jwt", environment={"FAULT": name}) as world:
+    with mutant(build, name, "rusd") as program, world_of(program, directory, 1, tokens="jwt") as world:
         world.patience = 5
         with pytest.raises(Failure, match="%s: .*(after the withdrawal|is allowed)" % change):
             world.run([change], idle_share=0)

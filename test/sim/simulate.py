@@ -1,4 +1,4 @@
-"""Runs the simulators (doc/internals/simulator.md).  FAULT=name switches a mutation in.
+"""Runs the simulators (doc/internals/simulator.md).
 
 test/sim/simulate.py
 """
@@ -20,8 +20,7 @@ def arguments(seeds):
 
 @pytest.fixture
 def simulate(build, run_tap):
-    fault = ["--fault", os.environ["FAULT"]] if os.environ.get("FAULT") else []
-    return lambda seeds, *mode: run_tap(build + "-faults" * bool(fault) + "/test/sim/simulator", *mode, *arguments(seeds), "--jobs", 1, *fault)
+    return lambda seeds, *mode: run_tap(build + "/test/sim/simulator", *mode, *arguments(seeds), "--jobs", 1)
 
 
 @pytest.mark.parametrize("seeds", seed_ranges(50, smoke=60, slow=2000, long=10000))

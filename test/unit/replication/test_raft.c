@@ -328,11 +328,11 @@ a_pre_vote_changes_no_term(void **state)
 	assert_int_equal(message->log_term, 3);
 	assert_int_equal(message->commit_index, 9);
 	assert_int_equal(message->depends_on, 0);
-	/* A majority has granted the pre-vote.  The requests wait only for the entries [raft-30]. */
+	/* A majority has granted the pre-vote.  The requests wait for no flush [raft-30]. */
 	receive(&world, (RaftMessage){.kind = MESSAGE_PRE_VOTE_ANSWER, .from = B, .term = 4});
 	assert_int_equal(world.raft.role, ROLE_CANDIDATE);
 	assert_int_equal(world.update.records[0].hard_state.vote, ME);
-	assert_true(said(&world, MESSAGE_VOTE, A)->depends_on == 4096);
+	assert_int_equal(said(&world, MESSAGE_VOTE, A)->depends_on, 0);
 }
 
 /*
@@ -902,7 +902,7 @@ the_same_events_give_the_same_state(void **state)
 	assert_memory_equal(a.spans, b.spans, sizeof(a.spans));
 }
 
-/* [raft-30] A runs this version, and B an older one.  Entry 11 is not flushed. */
+/* [raft-30] Only A answers the pre-vote.  Entry 11 is not flushed. */
 static void
 a_vote_is_bound_to_the_incarnation(void **state)
 {
@@ -925,7 +925,7 @@ a_vote_is_bound_to_the_incarnation(void **state)
 	answer.round = said(&world, MESSAGE_PRE_VOTE, A)->round;
 	receive(&world, answer);
 	assert_int_equal(said(&world, MESSAGE_VOTE, A)->depends_on, 0);
-	assert_int_equal(said(&world, MESSAGE_VOTE, B)->depends_on, 5000);
+	assert_int_equal(said(&world, MESSAGE_VOTE, B)->depends_on, 0);
 	step(&world, HARD_STATE_APPENDED(11, 6000));
 	step(&world, FLUSHED(6000));
 	answer.kind = MESSAGE_VOTE_ANSWER;

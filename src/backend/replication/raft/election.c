@@ -230,19 +230,16 @@ raft_need_witness(Raft *raft, RaftUpdate *update)
 /*
  * [raft-30] The voters flush their votes while the candidate flushes its own.  A crash may then make
  * it campaign in the same term again, with a shorter log.  The echo keeps it from counting the votes
- * for the longer one, so a voter that is not known to echo is asked once the log is durable.
+ * for the longer one.
  */
 static void
-ask_member(Raft *raft, RaftProgress *voter, RaftMessageKind kind, bool transfer, RaftUpdate *update)
+ask_member(Raft *raft, uint64_t id, RaftMessageKind kind, bool transfer, RaftUpdate *update)
 {
-	RaftMessage *request = ask_voter(raft, kind, voter->id, update);
+	RaftMessage *request = ask_voter(raft, kind, id, update);
 
 	request->transfer = transfer;
 	request->round = raft->incarnation;
-	if (kind == MESSAGE_VOTE)
-		request->depends_on =
-			voter->echoes && !transfer ? 0 : raft_durable_at(raft, raft->last_index);
-	voter->echoes = false;
+	request->depends_on = 0;
 }
 
 /* Asks the data members that have not responded yet. */
@@ -252,7 +249,7 @@ ask_members(Raft *raft, RaftMessageKind kind, bool transfer, RaftUpdate *update)
 	for (uint32_t i = 0; i < raft->configuration.member_count; i++)
 		if (raft->progress[i].id != raft->member_id && raft_is_voter(raft, i) &&
 			!raft_is_witness(raft, i) && ((raft->granted | raft->rejected) >> i & 1) == 0)
-			ask_member(raft, &raft->progress[i], kind, transfer, update);
+			ask_member(raft, raft->progress[i].id, kind, transfer, update);
 }
 
 /* Raft 3.8: the candidate leads only once its own vote is durable (raft_count_own_vote()). */
@@ -407,12 +404,9 @@ raft_receive_vote_answer(Raft *raft, const RaftMessage *message, RaftUpdate *upd
 {
 	bool pre_vote = message->kind == MESSAGE_PRE_VOTE_ANSWER;
 	uint64_t asked = raft->hard_state.term + (pre_vote && !message->reject ? 1 : 0);
-	RaftProgress *voter = raft_progress_of(raft, message->from);
 
 	if (message->round != 0 && message->round != raft->incarnation)
 		return;
-	if (pre_vote && voter != NULL)
-		voter->echoes = message->round != 0;
 	if (message->reject && message->from == raft->witness.id)
 	{
 		raft->witness.denied_term = raft->hard_state.term;

@@ -56,8 +56,7 @@ if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || :
 	if [ "$1" != 0 ]; then
 		timeout 60 systemctl try-restart rusd-witness.service || :
-		# After a downgrade, the check may be missing.
-		{ [ -x /usr/libexec/rusd/check-unit ] && ! /usr/libexec/rusd/check-unit; } ||
+		! /usr/libexec/rusd/check-unit ||
 			timeout 60 systemctl try-restart rusd.service ||
 			echo "rusd.service is not ready yet: see systemctl status rusd" >&2
 	fi

@@ -7,7 +7,7 @@
 name: rusd
 
 x-member: &member
-  image: ${RUSD_IMAGE:-localhost/rusd/etcd:3.7.1-rusd.0.21.0}
+  image: ${RUSD_IMAGE:-localhost/rusd/etcd:3.7.1-rusd.0.22.0}
   user: "2379:2379"
   restart: unless-stopped
   stop_grace_period: 1m

@@ -7,19 +7,24 @@ from __future__ import annotations
 import json
 import os
 import signal
+import struct
 import subprocess
+import tarfile
+import time
 from typing import Any
 
 import pytest
 
 from cluster import Cluster
-from node import Client, Node, check, wait_until
+from crc import crc32c
+from node import TOP, Client, Node, check, wait_until
 from upgrades import LAST, released
 
 pytestmark = pytest.mark.slow
 
 QUIET = ["--log-level=warn"]
 VALUE = b"v" * 1000
+HOURS, HEADER_BYTES, HOUR_BYTES, SLOT_BYTES = 168, 4096, 56280, 57344    # format 1 in doc/internals/formats/figures.md
 CONNECTIONS = 150               # more than the ring of ended tables holds
 
 
@@ -93,22 +98,45 @@ def test_survives(ctl: str, program: str) -> None:
 
 
 def test_upgrade(ctl: str, program: str) -> None:
-    """The statistics of the previous release are kept, and rusdctl says what its server does not count."""
+    """The statistics of the previous release are kept."""
     with Node(released(LAST), QUIET) as server:
         put(server, b"/registry/pods/default/p", 7)
         wait_until(lambda: writes(ctl, server, "pods") == 7, "the puts are counted", every=0.3)
-        done = subprocess.run([ctl, "--endpoints", server.endpoint, "usage", "--sort", "time"], capture_output=True, text=True)
-        check("pods" in done.stdout and "does not count examined bytes" in done.stderr, done)
         before = [ask(ctl, server, *prefix) for prefix in ([], ["/registry/pods/"])]
         server.program = program
-        for _ in range(2):          # the second start reads the converted file
+        server.stop()
+        server.start()
+        wait_until(lambda: writes(ctl, server, "pods") == 7, "the file is read", every=0.3)
+        for old, prefix in zip(before, ([], ["/registry/pods/"])):
+            new = ask(ctl, server, *prefix)
+            check(all(new[name][0] | {"time_ns": 0} == old[name][0] | {"time_ns": 0} for name in ("groups", "clients")), "%s was %s" % (new, old))
+        check(not server.logged("statistics"), "the upgrade warns")
+
+
+def test_first_format(ctl: str, program: str) -> None:
+    """A stored file of format 1 is converted as the previous release does it.  Its hour is moved to the present, or it would have expired."""
+    with tarfile.open(os.path.join(TOP, "test/released/46bb16b/pages.tar.xz")) as tar:
+        stored = tar.extractfile("m0/data/member/figures").read()
+    slots = (stored[at:at + HOUR_BYTES] for at in range(HEADER_BYTES, len(stored), SLOT_BYTES))
+    record, hour = bytearray(max(slots, key=lambda slot: struct.unpack_from("<2Q", slot, 8))), int(time.time() // 3600) - 1
+    struct.pack_into("<Q", record, 8, hour)
+    struct.pack_into("<Q", record, 0, crc32c(bytes(record[8:])))
+    found = []
+    for version in released(LAST), program:
+        with Node(version, QUIET) as server:
             server.stop()
-            server.start()
-            wait_until(lambda: writes(ctl, server, "pods") == 7, "the file is read", every=0.3)
-            for old, prefix in zip(before, ([], ["/registry/pods/"])):
-                new = ask(ctl, server, *prefix)
-                check(all(new[name][0] | {"time_ns": 0} == old[name][0] | {"time_ns": 0} for name in ("groups", "clients")), "%s was %s" % (new, old))
-        check(not server.logged("statistics"), "the conversion warns")
+            with open(os.path.join(server.stored, "figures"), "wb") as file:
+                file.write(stored[:HEADER_BYTES])
+                file.truncate(len(stored))
+                file.seek(HEADER_BYTES + hour % HOURS * SLOT_BYTES)
+                file.write(record)
+            for _ in range(2):          # the second start reads the converted file
+                server.start()
+                wait_until(lambda: ask(ctl, server, "k/").get("groups"), "the file is read", every=0.3)
+                found.append([ask(ctl, server, *prefix)[name] for name in ("groups", "clients") for prefix in ([], ["k/"])])
+                server.stop()
+            check(not server.logged("statistics"), "the conversion warns")
+    assert found == found[:1] * 4 and all(any("writes" in size for size in sizes) for sizes in found[0])
 
 
 @pytest.mark.smoke

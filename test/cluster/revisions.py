@@ -12,7 +12,6 @@ from content import told
 from node import Client, Node, error_of, wait_until
 from skips import KEEP_REVISION, clock_revision, last_skip
 from standbys import Tools, begins, revision_of
-from upgrades import LAST, released
 
 pytestmark = pytest.mark.slow
 
@@ -148,21 +147,3 @@ def test_lost_source(program, ctl, node, client):
         done = tools.run([standby], "follow", "--switch", "--lost")
         floor = check_skipped(Client(standby.endpoint), kept, lost, began)
         assert "serving from revision %d." % floor in done.stdout and not done.stderr
-
-
-def test_unfinished_upgrade(program, ctl, node, client):
-    """While a rollback is possible, a promotion only warns, and the previous release replays it alike."""
-    tools = Tools(program, ctl, program)
-    kept = client.put(b"key", b"kept").header.revision
-    with Node(released(LAST)) as standby:
-        with tools.follow([node], [standby]) as command:
-            begins(command)
-        standby.stop()
-        last, standby.program = standby.program, program
-        standby.launch()
-        done = wait_until(lambda: (found := tools.run([standby], "follow", "--switch", "--lost")).returncode == 0 and found, "the promotion", every=0.2)
-        assert "may issue revisions again" in done.stderr and revision_of(standby) == kept
-        standby.stop(signal.SIGKILL)
-        standby.program = last
-        standby.start()
-        assert Client(standby.endpoint).put(b"key", b"new").header.revision == kept + 1

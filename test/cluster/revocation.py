@@ -97,24 +97,41 @@ def test_revoked_while_down(program, directory, name, old):
         all_links(cluster)
         revoked.stop()
         ca.revoke(ca.path(name + ".pem"))
-        if old == "m0 m1":
-            revoked.flags.append("--peer-crl-file=" + ca.path("ca.crl"))
         with contextlib.closing(Client(others[0].endpoint)) as client:
             peerlinks.put(client, b"confidential", b"1")
         revoked.launch()
-        if old == "m0 m1":
-            wait_until(lambda: sum("peer connection closed" in line for line in revoked.log()) >= 2, "m2 discards what the leader sends")
-            assert not has_stored(revoked, b"confidential")
-        else:
-            check_cut_off(cluster)
-            for member in others:
-                member.stop()
-            cluster.start(others)
-            check_cut_off(cluster)
+        check_cut_off(cluster)
+        for member in others:
+            member.stop()
+        cluster.start(others)
+        check_cut_off(cluster)
         issue(ca, name)
         cluster.all_write(b"readmitted")
         cluster.hashes_agree()
         assert has_stored(cluster.members["m2"], b"confidential")
+
+
+def test_receiver_discards(program, directory):
+    """[peer-12] The others have no CRL and keep sending, but refuse the links of m2, which has one."""
+    ca = Authority(directory, "ca")
+    with three(program, ca, has_pair=True) as cluster:
+        *others, refused = members = list(cluster.members.values())
+        for member in members:
+            member.stop()
+        for member in others:
+            member.flags = [flag for flag in member.flags if not flag.startswith("--peer-crl-file")]
+        cluster.start(others)
+        with contextlib.closing(Client(others[0].endpoint)) as client:
+            peerlinks.put(client, b"confidential", b"1")
+        issue(ca, "m2-client", use="serverAuth")
+        refused.flags.append("--peer-crl-file=" + ca.revoke())
+        refused.launch()
+        wait_until(lambda: sum("peer connection closed" in line for line in refused.log()) >= 2, "m2 discards what the leader sends")
+        assert not has_stored(refused, b"confidential")
+        issue(ca, "m2-client", use="clientAuth")
+        cluster.all_write(b"readmitted")
+        cluster.hashes_agree()
+        assert has_stored(refused, b"confidential")
 
 
 def test_joining_with_crl(program, directory):

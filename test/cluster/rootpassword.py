@@ -4,6 +4,7 @@ test/cluster/rootpassword.py
 """
 from __future__ import annotations
 
+import base64
 import contextlib
 import json
 import os
@@ -28,6 +29,7 @@ FLAGS = ["--bcrypt-cost=4", "--wal-segment-size=8388608"]
 PASSWORD = "correct horse #battery"
 SET = {"ETCD_ROOT_PASSWORD": PASSWORD}
 ONLY_NEW = "--auto-enable-auth=false"
+EMPTY_HASH = b"$2a$06$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfvkgY8jIucDrjc8deX1s."    # bcrypt of ""
 NO_USER = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
 WARNING = "authentication is off, and any client has full access"
 CONDITION = 'rusd_condition{condition="auth-disabled"}'
@@ -215,24 +217,19 @@ def test_check_config(program):
 
 
 @pytest.mark.parametrize("flags", [[], ["--auto-enable-auth"], [ONLY_NEW]], ids=["default", "explicit", "only-new"])
-def test_rolling_upgrade(program, ctl, flags):
-    """The default waits for the end of the rollback period, and needs no further restart."""
+def test_rolling_upgrade(program, flags):
+    """One upgraded member with a root password closes the cluster, also on a member of the previous release."""
     with Cluster(released(LAST), 2, flags=FLAGS) as cluster:
         cluster.start()
         cluster.all_write(b"key")
-        members = first, second = list(cluster.members.values())
+        members = _, second = list(cluster.members.values())
         second.environment = SET
         second.flags += flags
         restart(cluster, second, program)
-        if flags != ["--auto-enable-auth"]:
-            restart(cluster, first, program)
-            check_open_with_warning(second)
-            assert second.logged(ONLY_NEW if flags else "when the upgrade is finished")
-            cluster.all_write(b"upgraded")
-            obey(ctl, "rusdctl finish-upgrade --command-timeout=%ds --endpoints=%s" % (PATIENCE, first.endpoint), cluster.directory, variable="RUSDCTL_ENDPOINTS")
         if flags == [ONLY_NEW]:
-            restart(cluster, second, program)
             check_open_with_warning(second)
+            assert second.logged(ONLY_NEW)
+            cluster.all_write(b"upgraded")
             return
         for member in members:
             wait_closed(member)
@@ -333,23 +330,20 @@ def test_with_configuration_file(program: str) -> None:
 
 
 def test_empty_password(program, ctl, authority):
-    """It never logs in, even if the previous release has stored its hash [auth-8].  A certificate still does."""
+    """It never logs in, even if its hash is stored [auth-8].  A certificate still does."""
     cert, key = authority.issue("server", ip="127.0.0.1")
     flags = FLAGS + ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert, "--client-cert-auth"]
-    with Node(released(LAST), flags, SET, tls=Tls(authority.cert, *authority.issue("root"))) as node:
+    with Node(program, flags, SET, tls=Tls(authority.cert, *authority.issue("root"))) as node:
         def run(user, *words):
             files = authority.issue(user)
             return subprocess.run([ctl, "--endpoints=https://" + node.endpoint, "--cacert", authority.cert, "--cert", files[0], "--key", files[1],
                                    "--dial-timeout=%ds" % PATIENCE, "--command-timeout=%ds" % PATIENCE, *words], input="", capture_output=True, text=True)
 
-        assert run("root", "user", "add", "stored:").returncode == 0
-        node.stop()
-        node.program = os.path.abspath(program)
-        node.start()
         assert run("root", "user", "add", "added", "--interactive=false").returncode == 0
         assert "will need a client certificate" in run("root", "user", "add", "root:").stderr
         assert "empty password" in run("root", "user", "passwd", "root", "--interactive=false").stderr
         with contextlib.closing(Client(node.endpoint, tls=node.tls)) as client:
+            auth(client, "UserAdd", name="stored", hashedPassword=base64.b64encode(EMPTY_HASH).decode())
             assert error_of(lambda: auth(client, "UserChangePassword", name="root")) == ("INVALID_ARGUMENT", "rusd: the new password is empty, and could never log in")
             for user in ("stored", "added"):
                 assert "authentication failed" in error_of(client.log_in, user, "")[1]

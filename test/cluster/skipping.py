@@ -25,13 +25,12 @@ from node import change_members, error_of, wait_until
 from older_data import errors_of, unpack_older, witness_in
 from restorable import wait_restorable
 from stored import HERE as SETS, PEER_PORT, Member, State, administer, peer_url, take_addresses, unpack
-from upgrades import LAST, LAST_LEVEL, LEVEL, TOO_OLD, ask_ctl, raised, refused_by_its_directory, released, version_of
+from upgrades import LAST, LAST_LEVEL, LEVEL, TOO_OLD, ask_ctl, raised, released, version_of
 from writers import hashes_agree
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("stored")]
 
-SETS_BY_LEVEL = {1: "b69914c", 15: "9c1d607", 18: "150530d"}
-LEVEL_DENSE = 17                # below it, the last release would misread the cells that this version writes
+SETS_BY_LEVEL = {1: "b69914c", 15: "9c1d607", 18: "150530d", 20: "46bb16b"}
 READY = "ready to serve client requests"
 
 
@@ -69,7 +68,7 @@ def test_majority_first(program: str, directory: str, level: int) -> None:
         start(program, *early)
         for member in early:
             compare(member, want)
-            assert int(version_of(member)) == (LEVEL if level < LEVEL_DENSE else LAST_LEVEL)
+            assert int(version_of(member)) == LAST_LEVEL
         write(early[0], want)
         start(program, late)
         assert has_the_write(late, want) and version_of(late) == version_of(early[0])
@@ -91,11 +90,9 @@ def test_killed_while_it_opens(program: str, directory: str) -> None:
             has_served = member.logged(READY)
             member.start()
             compare(member, want)
-            # A kill before the replay has reached a key leaves a directory that the last release may open.
-            if not raised(member):
-                start(released(LAST), member)
-                compare(member, want)
-                member.program = program
+            start(released(LAST), member)
+            compare(member, want)
+            member.program = program
             member.remove()
             os.remove(member.logfile)
             shutil.rmtree(member.data)
@@ -140,25 +137,6 @@ def test_witness_and_lagging_archive(options, directory: str) -> None:
             assert state_of(copy) == expected
 
 
-def test_alone_among_old_members(program: str, directory: str) -> None:
-    """A member with data from below level 17 refuses the last release.  The old majority serves on, until it is upgraded too."""
-    last = released(LAST)
-    with stored_set(last, 15, "cluster", directory) as (members, want):
-        new, *old = members
-        new.program = program
-        new.launch()
-        wait_until(lambda: raised(new), "earlier programs are locked out")
-        start(last, *old)
-        for member in members:
-            member.tells(TOO_OLD, "%s logs which member is too old" % member.name)
-        compare(old[0], want)
-        write(old[0], want)
-        assert not new.healthy()
-        refused_by_its_directory(new, last)
-        start(program, *members)
-        assert all(has_the_write(member, want) and raised(member) for member in members)
-
-
 @contextlib.contextmanager
 def old_peer(name: str, level: int) -> Iterator[None]:
     """Accepts links at a member's peer URL, as a release of that level does."""
@@ -180,13 +158,14 @@ def old_peer(name: str, level: int) -> Iterator[None]:
             thread.join()
 
 
-def test_way_back_to_the_last_release(program: str, directory: str) -> None:
-    """From level 17 on, a member that older ones have left alone can still take the last release."""
-    with stored_set(program, 18, "cluster", directory) as (members, want):
+@pytest.mark.parametrize("level", [15, 20])
+def test_way_back_to_the_last_release(program: str, directory: str, level: int) -> None:
+    """A member that older ones have left alone can still take the last release."""
+    with stored_set(program, level, "cluster", directory) as (members, want):
         new = members[0]
-        with old_peer("m1", 18):
+        with old_peer("m1", level):
             new.launch()
-            wait_until(lambda: any(TOO_OLD in line and '"remote-peer-level":18' in line for line in new.log()), "it logs which member is too old")
+            wait_until(lambda: any(TOO_OLD in line and '"remote-peer-level":%d' % level in line for line in new.log()), "it logs which member is too old")
         assert not new.healthy() and int(version_of(new)) == LAST_LEVEL
         start(released(LAST), *members)
         for member in members:

@@ -21,6 +21,7 @@ import yaml
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 from node import TOP, Failure, check, missing, wait_until
+from upgrades import LAST
 
 DIR = os.path.realpath(os.environ.get("KUBE_DIR") or os.path.join(TOP, "build", "kubernetes"))
 ROOT = DIR + "/run/root"                # the node's root directory
@@ -33,7 +34,6 @@ LIMIT = 600                             # seconds for any one step, on an overlo
 
 # The node has no kube-proxy, no cache for names in DNS, and perhaps only two cores.
 NODE_VALUES = ("service.clusterIP=None", "minReadySeconds=0", "resources.requests.cpu=10m", "jobResources.requests.cpu=10m")
-RELEASED = "46bb16b"                    # the previous release
 
 T = TypeVar("T")
 
@@ -52,7 +52,7 @@ def script(name: str, *words: str, **options: Any) -> str:
 def extract_released_chart(directory: str) -> str:
     """Returns the chart's path."""
     git = shutil.which("git") or missing("git")
-    done = subprocess.run([git, "-C", TOP, "archive", RELEASED, "contrib/helm"], capture_output=True)
+    done = subprocess.run([git, "-C", TOP, "archive", LAST, "contrib/helm"], capture_output=True)
     if done.returncode != 0:
         pytest.skip("needs the history of the sources")
     tarfile.open(fileobj=io.BytesIO(done.stdout)).extractall(directory)

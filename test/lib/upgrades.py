@@ -5,14 +5,17 @@ test/lib/upgrades.py
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
+from pathlib import Path
 
 from cluster import Cluster, Member
 from node import TOP, Node, check, defined, missing
 
-LAST = "46bb16b"                # the last release before this version, which module.mk builds
-LAST_LEVEL = 20                 # its feature level
+# The commit of the previous release, which test/cluster/module.mk builds, and its feature level.
+LAST, = re.findall(r"^\| Previous \|.* (\w+) \|$", Path(TOP, "doc/reference/versions.md").read_text(), re.M)
+LAST_LEVEL = int(defined("LEVEL_OLDEST", "base/format/entry.h"))
 LEVEL = int(defined("RUSD_LEVEL", "base/format/entry.h"))
 TOO_OLD = "too old for this cluster"
 

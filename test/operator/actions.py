@@ -81,7 +81,7 @@ class Operator:
         return self.world.ctl(serving[:1], "--command-timeout=%ds" % (3 * self.world.options.slowdown), *words) if serving else None
 
     def _note_forcing(self, machine: Machine, history: str | None) -> None:
-        if not self.world.may_roll_back and not machine.is_etcd:
+        if not machine.is_etcd:
             machine.volume.forced_from = machine.volume.forced_from or history
 
     def _paste(self, printed: Printed, machine: Machine | None) -> subprocess.CompletedProcess[str]:
@@ -193,10 +193,7 @@ class Operator:
                 subprocess.run(["cc", "-shared", "-fPIC", "-DOFFSET_S=%d" % CLOCK_OFFSETS_S[kind], "-o", library, Path(__file__).with_name("wrongclock.c")], check=True)
 
     def finish_upgrade(self) -> None:
-        done = self._ask_cluster("finish-upgrade")
-        # Each member must have applied it.
-        if done and done.returncode == 0 and len(self.write()) == len(self.world.intended):
-            self.world.may_roll_back = False
+        self._ask_cluster("finish-upgrade")
 
     def renew(self, machine: Machine, kind: str) -> None:
         self.world.install_certificate(machine, kind)

@@ -113,7 +113,6 @@ class World:
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.first_restores: dict[str, int] = {}            # by cluster: the number of the last write before its first member's restore
         self.has_rot = False
-        self.may_roll_back = self.setup.get("from") == "old"   # the upgrade may be unfinished, so forcing cannot skip
         self.has_switched = False                           # to the standby, or tried to
         self.promoted_at: int | None = None                 # the standby's revision at its first promotion
         self.seen_on_standby = 0                            # the highest revision that it has acknowledged since the last follow

@@ -604,10 +604,6 @@ add_traffic(const Answers *responses)
 
 		if (reply == NULL)
 			continue;
-		if (reply->until_ms == 0)
-			ctl_complain("Warning: %s runs a version that does not count examined bytes, watch "
-						 "events or time",
-						 responses->endpoints[i].address);
 		sums.since_ms = Min(sums.since_ms, reply->since_ms);
 		usage_add_size(&sums.total, reply->total);
 		for (size_t k = 0; k < reply->n_groups; k++)

@@ -38,7 +38,6 @@ released_texts_are_recognized(void **state)
 {
 	(void) state;
 #define RELEASED(symbol, code, text) expect(code, text, RUSD_##symbol);
-#define REWORDED(symbol, code, text) expect(code, text, RUSD_OK);
 #include "released_errors.h"
 }
 

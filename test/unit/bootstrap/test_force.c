@@ -92,8 +92,8 @@ one_of_several_is_alone(void **state)
 	{
 		SimDisk *disk = make_member(shm, ids, lengthof(ids), ids[own], 9);
 		uint64_t term = shm->recovered->hard_state.term;
-		/* A learner becomes a voter first, by an entry of its own. */
-		uint64_t entries = 3 + (ids[own] == 9);
+		/* A learner becomes a voter first, by an entry of its own.  The skip is another. */
+		uint64_t entries = 4 + (ids[own] == 9);
 
 		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
 										   message, sizeof(message)),
@@ -145,7 +145,7 @@ what_is_not_known_to_be_committed_counts(void **state)
 									   sizeof(message)),
 					 RUSD_OK);
 	assert_int_equal(removed, 2);
-	expect_alone(shm->recovered, 3, 5);
+	expect_alone(shm->recovered, 3, 6);
 	assert_int_equal(shm->recovered->last_term, 5);
 	sim_disk_destroy(disk);
 	shm_destroy(shm);
@@ -179,7 +179,7 @@ a_pending_removal_is_committed(void **state)
 									   sizeof(message)),
 					 RUSD_OK);
 	assert_int_equal(removed, 1);
-	expect_alone(shm->recovered, 3, 4);
+	expect_alone(shm->recovered, 3, 5);
 	sim_disk_destroy(disk);
 	shm_destroy(shm);
 }
@@ -221,8 +221,8 @@ a_tagged_log_gets_a_new_history(void **state)
 	assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed, message,
 									   sizeof(message)),
 					 RUSD_OK);
-	expect_alone(shm->recovered, 3, 4);
-	assert_int_equal(shm->recovered->history_index, 4);
+	expect_alone(shm->recovered, 3, 5);
+	assert_int_equal(shm->recovered->history_index, 5);
 	assert_true(term_is_tagged(shm->recovered->last_term));
 	assert_int_equal(shm->recovered->hard_state.term, BOOTSTRAP_TERM + 1);
 	assert_false(identity_read(shm, &identity));
@@ -230,7 +230,7 @@ a_tagged_log_gets_a_new_history(void **state)
 	shm_destroy(shm);
 }
 
-/* Below level 21, the previous release must still be able to read the log. */
+/* The level of the directory does not matter. */
 static void
 only_the_sole_voter_keeps_its_revision(void **state)
 {
@@ -240,7 +240,7 @@ only_the_sole_voter_keeps_its_revision(void **state)
 		uint64_t learner;
 		uint32_t level;
 		uint64_t entries;
-	} rows[] = {{0, RUSD_LEVEL, 2}, {3, RUSD_LEVEL, 3}, {5, RUSD_LEVEL, 1}, {0, 20, 1}};
+	} rows[] = {{0, RUSD_LEVEL, 2}, {3, RUSD_LEVEL, 3}, {5, RUSD_LEVEL, 1}, {0, 1, 2}};
 	Shm *shm = make_shm();
 	char message[256] = "";
 	uint32_t removed;

@@ -8,6 +8,7 @@ UNIT_TESTS += test_consensus test_consensus_full
 test_consensus_OBJS := $(patsubst %.c,%.o,$(filter-out %/raftmain.c,$(wildcard src/backend/replication/consensus/*.c))) \
 	$(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/storage/wal/*.c src/backend/base/format/*.c \
 	src/backend/base/ipc/*.c src/backend/base/port/*.c)) src/backend/storage/store/write/growth.o $(LOG_OBJS)
+test_consensus_LIBS := -Wl,--wrap=entry_level
 test_consensus_EXTRA := test/unit/fixtures/consensus_fixture.o test/unit/fixtures/ipc_fixture.o
 test_consensus_full_OBJS = $(test_consensus_OBJS)
 test_consensus_full_EXTRA = $(test_consensus_EXTRA)

@@ -573,6 +573,45 @@ a_higher_level_waits(void **state)
 	end_world(world);
 }
 
+/* The linker diverts entry_level() here, so that the test has a gate in releases without one. */
+extern uint32_t __real_entry_level(uint32_t kind);
+extern uint32_t __wrap_entry_level(uint32_t kind);
+static bool put_has_gate;
+
+uint32_t
+__wrap_entry_level(uint32_t kind)
+{
+	return put_has_gate && kind == ENTRY_PUT ? RUSD_LEVEL : __real_entry_level(kind);
+}
+
+static void
+a_kind_waits_for_its_gate(void **state)
+{
+	World *world = begin_world_at(LEVEL_OLDEST, LEVEL_OLDEST, 10000 * MS);
+	Backend backend;
+
+	(void) state;
+	put_has_gate = true;
+	settle(world);
+	begin_backend(world, &backend);
+	world->seen_count = 0;
+	propose(&backend, ENTRY_PUT, 10, 1, 0);
+	settle(world);
+	assert_int_equal(answer(&backend), RUSD_LEVEL_TOO_LOW);
+	assert_int_equal(world->seen_count, 0);
+
+	world->now_ns += 10000 * MS;
+	tick(world);
+	settle(world);
+	assert_int_equal(world->level, RUSD_LEVEL);
+	world->seen_count = 0;
+	propose(&backend, ENTRY_PUT, 10, 1, 0);
+	settle(world);
+	assert_int_equal(world->seen[0].header.kind, ENTRY_PUT);
+	put_has_gate = false;
+	end_world(world);
+}
+
 /* A directory of a new cluster says from the start that no older program can open it. */
 static void
 a_new_cluster_has_the_newest_level(void **state)
@@ -899,6 +938,7 @@ main(void)
 		cmocka_unit_test(a_full_log_waits_and_loses_nothing),
 		cmocka_unit_test(the_time_comes_when_there_is_room),
 		cmocka_unit_test(a_higher_level_waits),
+		cmocka_unit_test(a_kind_waits_for_its_gate),
 		cmocka_unit_test(an_old_level_rises_before_clients_are_served),
 		cmocka_unit_test(a_new_cluster_has_the_newest_level),
 		cmocka_unit_test(a_full_log_takes_from_each_backend_in_turn),

@@ -55,6 +55,27 @@ others_learn_it_with_the_next_root(void **state)
 	fixture_destroy(fixture);
 }
 
+/* The Hash RPC covers the record, and members of both releases apply the same raises. */
+static void
+its_record_is_that_of_every_release(void **state)
+{
+	static const uint32_t lengths[][2] = {{2, 48}, {20, 48}, {21, 48}, {22, 56}};
+	Fixture *fixture = fixture_create(1000, -1);
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(lengths); i++)
+	{
+		Snapshot snapshot;
+		TreeCell cell;
+
+		set_level(fixture, lengths[i][0]);
+		store_building(fixture->store, &snapshot);
+		assert_int_equal(system_find(&snapshot, "level", (Bytes){0}, &cell), RUSD_OK);
+		assert_int_equal(cell.value_length, lengths[i][1]);
+	}
+	fixture_destroy(fixture);
+}
+
 static uint32_t
 count_times(Fixture *fixture, uint64_t *oldest_ms)
 {
@@ -125,21 +146,17 @@ history_entries_set_the_identity(void **state)
 	fixture_destroy(fixture);
 }
 
-/* Numbers on disks and between members. */
+/* The previous release would stop at a kind that it does not know. */
 static void
-kinds_have_their_level(void **state)
+only_new_kinds_have_a_gate(void **state)
 {
+	const uint32_t last_released = ENTRY_SKIP;
+
 	(void) state;
-	assert_int_equal(entry_level(ENTRY_PUT), 1);
-	assert_int_equal(entry_level(ENTRY_LEVEL), 2);
-	assert_int_equal(entry_level(ENTRY_TIME), 2);
-	assert_int_equal(entry_level(ENTRY_LEASE_REMAINING), 2);
-	assert_int_equal(entry_level(ENTRY_AUTH), 3);
-	assert_int_equal(entry_level(ENTRY_TOKEN), 3);
-	assert_int_equal(entry_level(ENTRY_FOLLOW), 4);
-	assert_int_equal(entry_level(ENTRY_FULL), 7);
-	assert_int_equal(entry_level(ENTRY_BUDGET), 10);
-	assert_int_equal(entry_level(ENTRY_HISTORY), 12);
+#define RUSD_ENTRY(number, ...)                                                                    \
+	assert_int_equal(entry_level(number), (number) <= last_released ? LEVEL_ANY : RUSD_LEVEL);
+#include "base/format/entrylist.h"
+#undef RUSD_ENTRY
 	assert_int_equal(entry_level(0), UINT32_MAX);
 	assert_int_equal(entry_level(ENTRY_KIND_END), UINT32_MAX);
 }
@@ -195,7 +212,8 @@ main(void)
 		cmocka_unit_test(others_learn_it_with_the_next_root),
 		cmocka_unit_test(times_go_with_their_revisions),
 		cmocka_unit_test(history_entries_set_the_identity),
-		cmocka_unit_test(kinds_have_their_level),
+		cmocka_unit_test(only_new_kinds_have_a_gate),
+		cmocka_unit_test(its_record_is_that_of_every_release),
 	};
 
 	return cmocka_run_group_tests_name("level", tests, NULL, NULL);

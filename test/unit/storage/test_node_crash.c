@@ -286,33 +286,18 @@ version_of(Node *node)
 	return version;
 }
 
-/* Applies some puts at level 1, as a member does that replays the Raft log from its beginning. */
+/* Programs before the previous release may misread the cells, whatever level the store has. */
 static void
-begin_with_early_keys(Node *node, SimDisk *disk)
-{
-	assert_int_equal(node_begin(node, disk, 1), RUSD_OK);
-	assert_int_equal(put_many(node, 0, 10, 0), RUSD_OK);
-	assert_int_equal(commit(node), RUSD_OK);
-	assert_int_equal(version_of(node), LEVEL_OLDEST);
-}
-
-/* The previous release would misread a checkpoint whose level does not match its layout. */
-static void
-only_a_checkpoint_of_an_old_level_ends_the_rollback(void **state)
+new_cells_lock_out_older_programs(void **state)
 {
 	Pair *pair = *state;
 
-	begin_with_early_keys(&pair->source, pair->disks[0]);
-	assert_int_equal(raise_level(&pair->source, LEVEL_OLDEST), RUSD_OK);
+	assert_int_equal(node_begin(&pair->source, pair->disks[0], 1), RUSD_OK);
+	assert_int_equal(put_many(&pair->source, 0, 10, 0), RUSD_OK);
 	assert_int_equal(commit(&pair->source), RUSD_OK);
-	restart(&pair->source, 1);
-	assert_int_equal(commit(&pair->source), RUSD_OK);
+	assert_int_equal(version_of(&pair->source), LEVEL_OLDEST);
 	assert_int_equal(checkpoint(&pair->source), RUSD_OK);
 	assert_int_equal(version_of(&pair->source), LEVEL_OLDEST);
-
-	begin_with_early_keys(&pair->target, pair->disks[1]);
-	assert_int_equal(checkpoint(&pair->target), RUSD_OK);
-	assert_int_equal(version_of(&pair->target), RUSD_LEVEL);
 }
 
 int
@@ -329,8 +314,8 @@ main(void)
 										pair_tear_down),
 	};
 	const struct CMUnitTest from_level_1[] = {
-		cmocka_unit_test_setup_teardown(only_a_checkpoint_of_an_old_level_ends_the_rollback,
-										pair_set_up, pair_tear_down),
+		cmocka_unit_test_setup_teardown(new_cells_lock_out_older_programs, pair_set_up,
+										pair_tear_down),
 	};
 	int failed;
 

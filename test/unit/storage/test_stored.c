@@ -47,7 +47,7 @@ contents_and_hash_are_as_stored(void **state)
 	Status status;
 
 	(void) state;
-	assert_true(store_level(fixture->store) < LEVEL_DENSE && fixture->model.count > 100);
+	assert_true(store_level(fixture->store) < 17 && fixture->model.count > 100);
 	assert_int_equal(hash_kv_begin(&snapshot, 0, true, &hash), RUSD_OK);
 	while ((status = hash_kv_step(hash, &value, &compacted, &revision)) == RUSD_AGAIN)
 		;

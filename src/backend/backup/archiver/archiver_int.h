@@ -15,8 +15,6 @@
 #include "replication/history/identity.h"
 #include "storage/pagecache/page.h"
 
-/* From this level on, --archive-command gets names with a prefix (catalog/catalog.h). */
-#define LEVEL_ARCHIVE_PREFIX 21
 /* One copy takes at most this many parts. */
 #define BATCH_PARTS_MAX 64
 /* The longest file name in archive/, including its NUL. */

@@ -553,12 +553,19 @@ static const Kind kinds[ENTRY_KIND_END] = {
 				.check = check_##payload,                                                          \
 				.describe = describe_##payload,                                                    \
 				.space = SPACE_##room,                                                             \
-				.level = since},
+				.level = LEVEL_##since},
 #define RUSD_LOCAL_ENTRY(number, symbol, title, proposer, payload)                                 \
 	[number] = {.name = title, .check = check_##payload, .describe = describe_##payload},
 #include "base/format/entrylist.h"
 #undef RUSD_ENTRY
 };
+
+#define RUSD_ENTRY(number, symbol, title, proposer, room, subject, payload, takes, applied, since, \
+				   rights)                                                                         \
+	StaticAssert(LEVEL_##since == LEVEL_ANY || LEVEL_##since > LEVEL_OLDEST,                       \
+				 "ENTRY_" #symbol " names no gate");
+#include "base/format/entrylist.h"
+#undef RUSD_ENTRY
 
 /* Returns NULL if the kind is not on the list. */
 static const Kind *

@@ -363,8 +363,6 @@ apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_
 	uint32_t removed;
 	Status status;
 
-	/* After a success, it is empty or a warning. */
-	message[0] = '\0';
 	status =
 		node_force_single(shm, my_fs, &clock_os, FORCE_BY_REQUEST, &removed, message, message_size);
 	if (is_uncompared)
@@ -372,9 +370,8 @@ apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_
 	(void) snprintf(
 		outcome, sizeof(outcome),
 		"%" PRIu32 " other members were removed; declared members rejoin if they are empty, "
-		"or after `" SET_ASIDE_THERE "` (check the list with `%s`)%s%.120s%s%s%.240s",
+		"or after `" SET_ASIDE_THERE "` (check the list with `%s`)%s%s%.240s",
 		removed, advice_online(ADVICE_BUFFER, "member declare", NULL),
-		message[0] != '\0' ? "; WARNING: " : "", message,
 		*config.archive_dir != '\0' ? "; archiving stops until all members have a new --archive-dir"
 									: "",
 		is_uncompared ? "; WARNING: " : "", warning);

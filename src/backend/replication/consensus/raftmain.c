@@ -145,9 +145,7 @@ raft_main(void)
 		.archive_timeout_ns = config_archives() ? (uint64_t) config.archive_timeout : 0,
 		.level_delay_ns = (uint64_t) config.level_delay,
 		.root_password_hash = root_password_hash(),
-		.auto_auth = !config.auto_enable_auth            ? AUTO_AUTH_OFF
-					 : config_is_set("auto-enable-auth") ? AUTO_AUTH_ON
-														 : AUTO_AUTH_DEFAULT,
+		.auto_auth = config.auto_enable_auth,
 		.request_max = consensus_request_max(&my_shm->layout),
 		.publication = encode_publication(my_shm->recovered->member_id)};
 	uint32_t ticks = options.raft.election_ticks;

@@ -219,10 +219,10 @@ struct Applier
 
 /*
  * In version.c.  Writes a new level of the store to the file RUSD_VERSION.  To be called before a
- * root that needs this level is published, and with `is_stored` before it becomes a checkpoint.  If
- * the disk is full, returns RUSD_OK, and the call for the next entry tries again.
+ * root that needs this level is published or becomes a checkpoint.  If the disk is full, returns
+ * RUSD_OK, and the next call tries again.
  */
-extern Status version_keep(Applier *applier, bool is_stored);
+extern Status version_keep(Applier *applier);
 /* Rewrites that file if the scrubber has found it to be corrupt. */
 extern void version_repair(Applier *applier);
 

@@ -99,7 +99,7 @@ checkpointer_serve(Applier *applier, bool *did)
 
 	if (wanted == atomic_load_explicit(&handed->root_given, memory_order_relaxed))
 		return RUSD_OK;
-	status = version_keep(applier, true);
+	status = version_keep(applier);
 	if (status != RUSD_OK)
 		return status;
 	store_hand_over(applier->store, handed);

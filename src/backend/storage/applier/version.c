@@ -13,30 +13,11 @@
 #include "base/ipc/slot.h"
 #include "base/utils/log.h"
 #include "storage/pagecache/checkpoint.h"
-#include "storage/wal/recovery.h"
-
-/*
- * The previous release selects its layout by the level, and would misread the cells that this one
- * writes below LEVEL_DENSE.  A replay or a new member passes through such states in any cluster that
- * had keys before its level rose, so they count only if they are stored.  A directory of such a
- * level counts at once, so that the outcome does not depend on the time of a checkpoint.
- */
-static uint32_t
-version_needed(const Applier *applier, bool is_stored)
-{
-	const NodeRecovered *found = applier->shm->recovered;
-	uint32_t level = store_level(applier->store);
-
-	if (unlikely(level < LEVEL_DENSE) && store_root(applier->store)->revision > 1 &&
-		(is_stored || (found->directory_version < LEVEL_DENSE && found->last_index > 0)))
-		return RUSD_LEVEL;
-	return Max(level, LEVEL_OLDEST);
-}
 
 Status
-version_keep(Applier *applier, bool is_stored)
+version_keep(Applier *applier)
 {
-	uint32_t level = version_needed(applier, is_stored);
+	uint32_t level = Max(store_level(applier->store), LEVEL_OLDEST);
 	Status status;
 
 	if (likely(level <= applier->version))

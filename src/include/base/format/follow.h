@@ -14,7 +14,7 @@
  *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
  *	  END		no items: the cluster serves clients from now on.  A `number` makes it skip, as in
- *				EntrySkip.  The backend sets it from level 21 on, if `source` is 0
+ *				EntrySkip.  The backend sets it if `source` is 0
  *
  * rusdctl encodes these entries, and a backend checks them.
  *

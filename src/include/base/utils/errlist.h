@@ -136,7 +136,7 @@ RUSD_STATUS(TOO_MANY_BUDGETS, GRPC_RESOURCE_EXHAUSTED, "rusd: budget limit reach
 RUSD_STATUS(MEMBER_NOT_DECLARED, GRPC_FAILED_PRECONDITION, "rusd: this voter is not in the declared list, so the leader would remove it again: run rusdctl member declare first")
 RUSD_STATUS(BUDGET_BUSY, GRPC_UNAVAILABLE, "rusd: the user's budget of watches or connections is used up for now: close some, or retry later")
 RUSD_STATUS(DATA_CORRUPT, GRPC_DATA_LOSS, "rusd: the data file is corrupt, and writes are refused until it is repaired: see rusdctl verify and rusdctl salvage")
-/* Not USER_EMPTY, from which an older rusdctl follow concludes that the standby was promoted. */
+/* Not USER_EMPTY, from which rusdctl follow concludes that the standby was promoted. */
 RUSD_STATUS(STANDBY_PROTECTED, GRPC_UNAUTHENTICATED, "rusd: this standby has data of a cluster with authentication: use a current rusdctl, as a user with the root role")
 /* Not UNAVAILABLE, after which etcd's client repeats a snapshot without end. */
 RUSD_STATUS(SNAPSHOT_UNCONFIRMED, GRPC_FAILED_PRECONDITION, "rusd: this member could not confirm in time that it has all acknowledged writes: use another member, or stop this one and accept what it has with `rusdctl snapshot save --data-dir DIR NEW_FILE`")

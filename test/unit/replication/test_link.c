@@ -962,12 +962,8 @@ two_that_live_are_told_from_one_that_returns(void **state)
 	(void) state;
 	assert_true(slot_allocate_link(shm, LINK_ACCEPTED, 0, &slot));
 	assert_int_equal(slot, PROC_ESSENTIAL_COUNT);
-	/*
-	 * The same incarnation: a second link of the same process.  Incarnation 0: an old version that
-	 * does not tell.
-	 */
+	/* The same incarnation: a second link of the same process. */
 	assert_int_equal(who_comes(shm, 1, now, now + 2 * second), 0);
-	assert_int_equal(who_comes(shm, 0, now, now + 2 * second), 0);
 	/*
 	 * The old link has answered before the new one came, or right after.  It may have ended since.
 	 */

@@ -194,10 +194,7 @@ welcome(Acceptor *acceptor)
 {
 	const PeerHello *hello = &acceptor->hello;
 	char request_max[16], level[16];
-	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max},
-								   {PEER_LEVEL, level},
-								   {PEER_BORROWS, peer_loans_are_allowed() ? "1" : "0"},
-								   {PEER_COMPACT, "1"}};
+	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max}, {PEER_LEVEL, level}};
 
 	acceptor->is_accepted = true;
 	acceptor->wire->disk_bound_peer = acceptor->is_control ? 0 : hello->from;

@@ -127,27 +127,11 @@ wait_a_while(const Serve *serve)
 	return !wire->is_lost;
 }
 
-/* The previous release would misread the cells of a store whose level has not risen yet. */
-static bool
-peer_can_read_store(const PeerHello *hello)
-{
-	uint32_t level = atomic_load(&my_shm->root->level);
-	RootState root;
-
-	shm_root_read(my_shm, &root);
-	return hello->level >= RUSD_LEVEL ||
-		   (level >= LEVEL_OLDEST &&
-			root.applied_index >=
-				atomic_load(&my_shm->root->level_indexes[LEVEL_OLDEST - LEVEL_IN_PARTS]));
-}
-
 static Status
 begin_sending(Serve *serve, PageAccess *access, const PeerHello *hello)
 {
 	Status status;
 
-	if (!peer_can_read_store(hello))
-		return RUSD_LEVEL_TOO_LOW;
 	serve->pack = transfer_pack_create(PEER_CHUNK_BYTES);
 	if (serve->pack == NULL)
 		return RUSD_NO_MEMORY;

@@ -697,7 +697,7 @@ is_all_there(const TransferReceive *receive, uint64_t *end)
 		sum += births_hash(&receive->births[page], page, halves_needed(incoming, page));
 		*end = page + 1;
 	}
-	if (receive->digest != 0 && receive->digest != stream_digest(sum))
+	if (receive->digest != stream_digest(sum))
 		return false;
 	return sent == header->page_count && has_root(incoming, &header->root.keys) &&
 		   has_root(incoming, &header->root.revisions) && has_root(incoming, &header->root.system);

@@ -75,7 +75,7 @@ typedef struct TransferChunk
 	uint64_t root;
 	uint64_t offset; /* offset in the stream */
 	uint32_t length;
-	uint32_t digest; /* in the last chunk, of the numbers and births of all pages; 0: none */
+	uint32_t digest; /* in the last chunk, of the numbers and births of all pages */
 } TransferChunk;
 
 StaticAssert(sizeof(TransferChunk) == 40, "format of the stream");

@@ -425,8 +425,7 @@ a_killed_writer_leaves_whole_pieces_only(void **state)
 		{
 			Stream stream = {.shm = shm, .slot = slot};
 
-			if (shm_restrict(shm, slot, 1) != RUSD_OK)
-				_exit(1);
+			Check(shm_restrict(shm, slot, 1) == RUSD_OK);
 			latch_init(&shm->latches[slot], true);
 			proposal_writer_init(&stream.writer, shm, slot);
 			write_proposals(&stream);

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import pty
+import select
 import signal
 import socket
 import subprocess
@@ -36,10 +37,10 @@ class Terminal:
 
     def __init__(self, *words: str) -> None:
         # pty.fork() would run gRPC's fork handlers in a process with threads.
-        self.master, slave = pty.openpty()
-        self.process = subprocess.Popen(["setsid", "--ctty", *words], stdin=slave, stdout=slave, stderr=slave)
+        # The slave stays open: a read that races with its last close can report EIO before the last output.
+        self.master, self.slave = pty.openpty()
+        self.process = subprocess.Popen(["setsid", "--ctty", *words], stdin=self.slave, stdout=self.slave, stderr=self.slave)
         self.pid = self.process.pid
-        os.close(slave)
         self.seen = ""
 
     def __enter__(self) -> "Terminal":
@@ -49,14 +50,17 @@ class Terminal:
         self.process.kill()
         self.process.wait()
         os.close(self.master)
+        os.close(self.slave)
 
     def shows(self, text: str) -> None:
         """Reads until the text is there, and forgets what was read."""
-        while text not in self.seen:
-            try:
+        def has_come() -> bool:
+            status = self.process.poll()
+            while select.select([self.master], [], [], 0)[0]:
                 self.seen += os.read(self.master, 4096).decode()
-            except OSError:                             # the program has ended
-                check(False, "%r comes: %r" % (text, self.seen))
+            check(text in self.seen or status is None, "the program ended with %s before %r came: %r" % (status, text, self.seen))
+            return text in self.seen
+        wait_until(has_come, "%r comes" % text)
         self.seen = self.seen.split(text, 1)[1]
 
     def type(self, text: str) -> None:

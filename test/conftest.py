@@ -9,7 +9,6 @@ import collections
 import contextlib
 import os
 import pathlib
-import random
 import resource
 import shutil
 import signal
@@ -34,6 +33,9 @@ collect_ignore = ["clients/etcd3_script.py", "clients/survive_etcd3.py", "client
 # Python 3.14's default.  Debian 13 warns at each extraction without it.
 if hasattr(tarfile, "data_filter"):
     tarfile.TarFile.extraction_filter = staticmethod(tarfile.data_filter)
+
+TMPFS = "/dev/shm"
+TMPFS_PER_CORE = 3 << 30
 
 totals = collections.Counter()
 
@@ -87,8 +89,9 @@ def etcdctl():
 
 @pytest.fixture
 def seed():
-    value = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))
-    print("to repeat the random choices, set SEED=%d" % value)
+    """Fixed, so that every run of the gate is the same.  make check-fresh-seeds draws another."""
+    value = int(os.environ.get("SEED") or 1)
+    print("SEED=%d" % value)
     return value
 
 
@@ -158,11 +161,19 @@ def descendants(pid):
     return [found for child in children_of(pid) for found in (child, *descendants(child))]
 
 
+@pytest.fixture(scope="session")
+def tmpfs_directory(pytestconfig):
+    """None in a container whose /dev/shm is small, or cannot hold the tests' scripts."""
+    found = os.statvfs(TMPFS)
+    needed = TMPFS_PER_CORE * pytestconfig.pluginmanager.get_plugin("tiers").CORES
+    return TMPFS if found.f_bavail * found.f_frsize >= needed and not found.f_flag & os.ST_NOEXEC else None
+
+
 @pytest.fixture(autouse=True)
-def directory(request, monkeypatch):
+def directory(request, monkeypatch, tmpfs_directory):
     """The test's TMPDIR, which is kept if it fails.  Nothing else that the test has started or changed outlives it."""
     # pytest's tmp_path is too long for Unix sockets, and other users cannot enter it.
-    path = tempfile.mkdtemp(prefix="rusd-test.")
+    path = tempfile.mkdtemp(prefix="rusd-test.", dir=None if request.node.get_closest_marker("disk") else tmpfs_directory)
     os.chmod(path, 0o1777)
     environment, files = dict(os.environ), resource.getrlimit(resource.RLIMIT_NOFILE)
     for name in environment:

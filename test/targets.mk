@@ -1,7 +1,7 @@
 # Test targets.  Each one builds what it needs and calls pytest (doc/internals/contributing.md).
 #
-# V=1 shows the tests and their output, ONLY=TEXT selects by name, and SEED=N repeats random choices.  Tests read
-# other variables, such as ROUNDS, from the environment.
+# V=1 shows the tests and their output, ONLY=TEXT selects by name, TIERS=long replaces the tiers, and SEED=N changes random
+# choices.  Tests read other variables, such as ROUNDS, from the environment.
 
 CORES := $(shell nproc)
 # $(call build,ARGUMENTS) runs make on all cores.
@@ -12,11 +12,12 @@ PYTHON = PATH="$(CURDIR)/build/venv/bin:$$PATH" $$([ -e build/venv/installed ] &
 PYTEST = MAKEFLAGS= $(PYTHON) -m pytest --build=$(BUILD) $(if $(V),-v -rfEsP,-q) $(if $(ONLY),-k '$(ONLY)')
 
 quick-programs: all unit-programs
-server-programs: all inject-build $(BUILD)/rusd_probe $(BUILD)/resolve_probe $(BUILD)/restore_with $(BUILD)/storage_call $(BUILD)/test/unit/test_shellcommand $(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
-test-programs: server-programs unit-programs fuzz-programs $(SIM_PROGRAMS) $(if $(SANITIZE),,lint-programs)
-world-programs: test-programs $(BUILD)/test/cluster/tls_pem $(if $(SANITIZE),,inject-simulators bench-programs)
+server-programs: all inject-build $(addprefix $(BUILD)/,rusd_probe resolve_probe restore_with storage_call test/unit/test_shellcommand test/cluster/tls_pem) \
+	$(LAST_PROGRAMS) $(if $(SANITIZE),,$(BUILD)/static.tar)
+sim-programs: $(SIM_PROGRAMS)
+test-programs: server-programs unit-programs fuzz-programs sim-programs $(if $(SANITIZE),,lint-programs bench-programs)
 large-programs: all $(BUILD)/test/bench/load
-.PHONY: quick-programs server-programs test-programs world-programs large-programs
+.PHONY: quick-programs server-programs sim-programs test-programs large-programs
 
 # Only the first run needs the network, and the first after a change of these files.
 venv:
@@ -30,70 +31,88 @@ venv:
 define suite_rule
 $(1): venv
 	+@$$(call build,$(strip $(2)))
-	@$$(PYTEST) $(strip $(3))
+	@$$(PYTEST) $(strip $(3)) $$(TIERS:%=--tiers=%)
 .PHONY: $(1)
 endef
 suite = $(eval $(call suite_rule,$(strip $(1)),$(2),$(3)))
+# The same in the build with assertions and injection points.
+CHECKED_BUILD := $(BUILD)$(if $(INJECT),,-inject)
+checked_suite = $(call suite,$(1),INJECT=1 $(2),--build=$(CHECKED_BUILD) $(3))
+sanitized = ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 $(1)
+# $(call in_turn,ARGUMENTS OF MAKE ...) continues after a failure.
+in_turn = status=0; for arguments in $(1); do echo "==== make $$arguments"; $(MAKE) --no-print-directory $$arguments || status=1; done; exit $$status
 MANUAL := --tiers=manual
-ALL_OFFLINE := --tiers=quick,smoke,slow,long
-REST := --tiers=smoke,slow
+LONG := --tiers=long
 
-# ---- tiers ----
-$(call suite, check,        quick-programs,  --tiers=quick)
-$(call suite, check-smoke,  test-programs,   --tiers=smoke)
-$(call suite, check-rest,   world-programs,  $$(REST))
-$(call suite, check-world,  world-programs,  )
-$(call suite, check-long,   world-programs,  $$(ALL_OFFLINE))
+# ---- the gate: what CI runs for every commit ----
+$(call suite,         check,        quick-programs,  --tiers=quick)
+$(call checked_suite, check-smoke,  test-programs,   --tiers=smoke)
+# Tests without timers get the CPU time that the others leave while they wait.
+BATCH := test/lint test/sim test/fuzz
+REST = $(PYTEST) --build=$(CHECKED_BUILD) --tiers=smoke,slow
+check-rest: venv
+	+@$(call build,INJECT=1 test-programs)
+	@$(REST) --background --timeout=3600 $(BATCH) >$(CHECKED_BUILD)/batch.log 2>&1 & \
+		$(REST) $(BATCH:%=--ignore=%); status=$$?; wait $$! || status=1; cat $(CHECKED_BUILD)/batch.log; exit $$status
+QUICK_AND_CORPORA := --tiers=quick,smoke -m 'quick or corpus'
+$(call suite, quick-and-corpora, quick-programs fuzz-programs, $$(QUICK_AND_CORPORA))
+sanitized-programs:
+	+@$(call build,ASAN=1 INJECT=1 quick-programs fuzz-programs)
+check-sanitized:
+	+@$(call sanitized,quick-and-corpora)
+check-world:
+	+@$(call in_turn,check check-rest check-sanitized)
+.PHONY: check-rest sanitized-programs check-sanitized check-world
 
-# ---- subsystems ----
-$(call suite, lint,                       lint-programs,    test/lint)
-$(call suite, check-unit,                 unit-programs,    $$(if $$(filter file,$$(origin UNIT)),test/unit,$$(UNIT:%='test/unit/units.py::test_unit[%]')))
-$(call suite, check-fuzz-corpus,          fuzz-programs,    test/fuzz $$(if $$(filter-out file,$$(origin FUZZ_ONLY)),-k '$$(subst $$() , or ,$$(FUZZ_ONLY))'))
-$(call suite, check-regress,              all,              test/regress $$(if $$(REGRESS),-k '$$(subst $$() , or ,$$(REGRESS))'))
-$(call suite, check-conformance,          all,              test/conformance/replay.py)
-$(call suite, check-conformance-follower, all,              test/conformance/follower.py)
-$(call suite, check-monitoring,           all,              test/monitoring)
-$(call suite, check-released,             all,              test/released)
-$(call suite, check-compat,               all $(LAST_PROGRAMS),  test/released/behaviour.py --tiers=long)
-$(call suite, check-operator,             all $(LAST_PROGRAMS),  test/operator)
-$(call suite, check-chart,                all,              test/kubernetes/chart.py)
-$(call suite, check-names,                all,              test/packages/etcd_names.py test/packages/transition.py test/packages/restart.py test/packages/release_steps.py)
-$(call suite, check-copied,               server-programs,  test/packages/copied.py test/packages/hardening.py test/kubernetes/chroot.py)
-$(call suite, check-processes,            server-programs,  test/cluster)
-$(call suite, check-upgrade,              all $(LAST_PROGRAMS),  test/cluster/upgrade.py test/cluster/skipping.py test/cluster/archive_levels.py)
-$(call suite, check-mixed,                all $(LAST_PROGRAMS),  test/cluster/mixed.py)
+# ---- parts of it ----
+# What the tests in a directory of test/ need, if not server-programs.
+NEEDS_unit := unit-programs
+NEEDS_sim := sim-programs
+NEEDS_fuzz := fuzz-programs
+NEEDS_lint := lint-programs
+NEEDS_mutations := mutation-programs
+TESTS ?= $(error name the tests, as in "make check-only TESTS=test/cluster/chaos.py")
+$(call checked_suite, check-only, $$(foreach path,$$(TESTS),$$(or $$(NEEDS_$$(word 2,$$(subst /, ,$$(path)))),server-programs)), $$(TESTS:%='%'))
+$(call suite, lint,            lint-programs,          test/lint)
+$(call suite, check-unit,      unit-programs,          $$(if $$(filter file,$$(origin UNIT)),test/unit,$$(UNIT:%='test/unit/units.py::test_unit[%]')))
+$(call suite, check-regress,   all,                    test/regress $$(if $$(REGRESS),-k '$$(subst $$() , or ,$$(REGRESS))'))
+$(call suite, check-released,  all,                    test/released)
+$(call suite, check-upgrade,   all $(LAST_PROGRAMS),   $(patsubst %,test/cluster/%.py,upgrade mixed skipping archive_levels))
 
-# $(call cluster,NAME,FILES IN test/cluster)
-cluster = $(call suite,check-$(strip $(1)),server-programs,$(patsubst %,test/cluster/%.py,$(2)))
-$(call cluster, access,       access relay)
-$(call cluster, alerts,       alerts loglines troubles conditions)
-$(call cluster, auto,         auto ownership starting nearby)
-$(call cluster, crash,        torture)
-$(call cluster, data-repair,  data_repair)
-$(call cluster, eviction,     small_cache lost_writes)
-$(call cluster, histories,    checkers pasts)
-$(call cluster, members,      members transfer moved locks rights withdrawal corrupt identity locktable)
-$(call cluster, tls,          tls tls_library tls_files peer_secret)
-$(call cluster, wal-repair,   wal_repair)
-$(foreach name,backends chaos corruption fencing hostile leases salvage sync takeover watches witness,$(call cluster,$(name),$(name)))
+# ---- before a release, and after a change that touches them ----
+PARTS ?= mutations follower fresh-seeds compat clients pooled tsan clang libraries fuzz asan long-seeds long
+check-extended:
+	+@$(call in_turn,$(PARTS:%=check-%))
 
-SIMULATE := test/sim/simulate.py
-SIMULATOR = $(BUILD)/test/sim/simulator
-$(call suite, check-sim,            $$(SIMULATOR),    $(SIMULATE)::test_clusters)
-$(call suite, check-sim-disasters,  $$(SIMULATOR),    $(SIMULATE)::test_disasters)
-$(call suite, check-sim-repairs,    $$(SIMULATOR),    $(SIMULATE)::test_repairs)
-$(call suite, check-sim-auto,       $$(SIMULATOR),    $(SIMULATE)::test_auto)
-$(call suite, check-sim-liveness,   $$(SIMULATOR),    $(SIMULATE)::test_liveness)
-$(call suite, check-sim-archive,    $(SIM_PROGRAMS),  $(SIMULATE)::test_archive)
-$(call suite, check-sim-raft,       $(SIM_PROGRAMS),  $(SIMULATE) -k test_raft_core)
-$(call suite, check-sim-wal,        $(SIM_PROGRAMS),  $(SIMULATE)::test_wal_crash)
-$(call suite, check-scenarios,      $(SIM_PROGRAMS),  $(SIMULATE)::test_scenarios)
-$(call suite, check-mutations,      mutation-programs,  --tiers=long test/mutations test/cluster/withdrawal.py::test_mutation)
+MUTATIONS := test/mutations test/operator/sensitivity.py test/cluster/withdrawal.py::test_mutation
+GENERATORS := test/sim/simulate.py test/unit/responses.py test/operator/seeds.py
+$(call suite,         check-mutations,   all mutation-programs,  $(LONG) $(MUTATIONS))
+$(call checked_suite, check-follower,    all,                    $(LONG) test/conformance/follower.py)
+$(call suite,         check-compat,      all $(LAST_PROGRAMS),   $(LONG) test/released/behaviour.py)
+$(call checked_suite, check-long-seeds,  test-programs,          $(LONG) $(GENERATORS))
+$(call checked_suite, check-long,        test-programs,          $(LONG) $(addprefix --deselect=,$(MUTATIONS) $(GENERATORS) test/conformance/follower.py test/released/behaviour.py))
 
-# One suite with its long tier.
-check-%-long:
-	+@PYTEST_ADDOPTS="$(ALL_OFFLINE) $$PYTEST_ADDOPTS" $(MAKE) --no-print-directory check-$*
-$(call suite, check-locks, all, test/cluster/locks.py)
+# The gate's random tests, with other seeds.
+$(call checked_suite, seeded, test-programs, -m seeded)
+check-fresh-seeds:
+	+@seed=$${SEED:-$$(shuf -i 1000000-999999999 -n 1)} && echo "to repeat this run, set SEED=$$seed" && \
+		SEED=$$seed FIRST=$$seed $(MAKE) --no-print-directory seeded
+
+$(call suite, all-tiers, test-programs, )
+check-asan:
+	+@$(call sanitized,all-tiers)
+# The runtime may be unable to map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
+check-tsan:
+	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
+$(call suite, check-libfuzzer, libfuzzer-programs, $(MANUAL) $$(FUZZ_ONLY:%='test/fuzz/corpora.py::test_libfuzzer[%]'))
+check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
+$(call checked_suite, check-pooled, all, -m pooled)
+check-clang:
+	+@$(call in_turn,'CC=$(CLANG) check-unit' 'CC=$(CLANG) check-regress' compilers-agree)
+$(call suite, compilers-agree, simulators, $(MANUAL) test/sim/simulate.py::test_compilers_agree)
+simulators:
+	+@$(foreach cc,gcc $(CLANG),$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
+.PHONY: check-extended check-fresh-seeds check-asan check-tsan check-clang simulators
 
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
@@ -101,7 +120,6 @@ $(call suite, check-control-plane,    all,                  $(MANUAL) test/clien
 $(call suite, check-telemetry,        all,                  $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)
 $(call suite, check-large-data,       large-programs,       $(MANUAL) test/cluster/large_data.py -n0 -s)
-$(call suite, check-large-restore,    all,                  --tiers=long test/cluster/archive_reading.py -n0 -s)
 $(call suite, check-storm,            large-programs,       $(MANUAL) test/cluster/storm.py -n0 -s)
 $(call suite, check-fresh,            FORCE,                $(MANUAL) test/packages/machines.py::test_fresh)
 $(call suite, check-packages,         FORCE,                $(MANUAL) test/packages/machines.py::test_packages)
@@ -113,52 +131,4 @@ check-large-data-long:
 # SERVER names another rusd than this build's.
 compare-load: venv $(if $(SERVER),,$(BUILD)/rusd)
 	@$(PYTHON) test/bench/compare_load.py --server $(or $(SERVER),$(BUILD)/rusd) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(COMPARE)
-.PHONY: compare-load
-
-# ---- other builds and modes ----
-sanitized = ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS $(MAKE) --no-print-directory ASAN=1 INJECT=1 $(1)
-check-asan:
-	+@$(call sanitized,check-world)
-# The runtime may be unable to map its shadow memory if vm.mmap_rnd_bits exceeds 28.  Containers may forbid setarch.
-check-tsan:
-	+@$$(setarch -R true 2>/dev/null && echo setarch -R) $(MAKE) --no-print-directory TSAN=1 check-unit UNIT='$(TSAN_UNITS)'
-$(call suite, check-libfuzzer, libfuzzer-programs, $(MANUAL) $$(FUZZ_ONLY:%='test/fuzz/corpora.py::test_libfuzzer[%]'))
-check-pooled: export RUSD_MAX_DEDICATED_BACKENDS := 0
-$(call suite, check-pooled, all inject-build, -m pooled)
-$(call suite, check-sim-compilers, simulators, $(MANUAL) $(SIMULATE)::test_compilers_agree)
-simulators:
-	+@$(foreach cc,gcc $(CLANG),$(MAKE) --no-print-directory CC=$(cc) build/$(cc)/test/sim/simulator &&) true
-.PHONY: check-asan check-tsan check-large-data-long simulators
-
-# ---- the rotation: what CI adds to check and check-rest, in shards of similar duration ----
-ASAN_SHARDS := 1 2 3 4 5 6 7 8 9 10 11 12
-SHARDS := $(ASAN_SHARDS:%=asan-%) asan-units modes clang fuzz compat libraries corruption mutations
-SHARD ?= $(word $(shell echo $$((0x0$$(git rev-parse --short=7 HEAD 2>/dev/null) % $(words $(SHARDS)) + 1))),$(SHARDS))
-
-$(call suite, shard-corruption,  all,               --tiers=long test/cluster/corruption.py)
-$(call suite, shard-mutations,   all mutation-programs,  --tiers=long test/mutations test/operator/sensitivity.py test/cluster/withdrawal.py::test_mutation)
-# Compiling is a large part of a sanitized shard, so only one of them builds the test programs.
-COMPILED_TESTS := test/unit test/sim test/fuzz
-$(call suite, check-compiled,  unit-programs fuzz-programs $(SIM_PROGRAMS),  $(COMPILED_TESTS))
-$(call suite, check-scripted,  server-programs $(BUILD)/test/cluster/tls_pem,  $(COMPILED_TESTS:%=--ignore=%))
-$(ASAN_SHARDS:%=shard-asan-%): shard-asan-%:
-	+@PYTEST_ADDOPTS="--shard=$*/$(words $(ASAN_SHARDS)) $$PYTEST_ADDOPTS" $(call sanitized,check-scripted)
-shard-asan-units:
-	+@$(call sanitized,check-compiled)
-# $(call in_turn,ARGUMENTS OF MAKE ...) goes on after a failure.
-in_turn = status=0; for arguments in $(1); do echo "==== make $$arguments"; $(MAKE) --no-print-directory $$arguments || status=1; done; exit $$status
-shard-modes:
-	+@$(call in_turn,check-tsan check-pooled check-clients)
-shard-clang:
-	+@$(call in_turn,'CC=$(CLANG) check-unit' 'CC=$(CLANG) check-regress' check-sim-compilers)
-shard-fuzz: check-fuzz
-shard-compat: check-compat
-shard-libraries: check-libraries
-
-check-shard:
-	+@$(call in_turn,$(SHARD:%=shard-%))
-check-shards:
-	+@$(call in_turn,$(SHARDS:%=shard-%))
-check-ci:
-	+@$(call in_turn,check-rest check-shard)
-.PHONY: $(SHARDS:%=shard-%) check-shard check-shards check-ci
+.PHONY: check-large-data-long compare-load

@@ -1,6 +1,6 @@
 """Reading an archive: both storages and layouts, exact targets, rehearsals, broken transfers and small volumes.
 
-make check-large-restore STORE_MIB=2048 MEMORY_MIB=512 RCLONE=rclone runs the test with MinIO.
+The test with MinIO is in tier long, and reads STORE_MIB=2048, MEMORY_MIB=512 and RCLONE=rclone.
 
 test/cluster/archive_reading.py
 """

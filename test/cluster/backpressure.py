@@ -24,7 +24,7 @@ from node import Client, Node, Tls, check, standing_still, wait_until
 
 POD = 256 * MIB
 
-pytestmark = [pytest.mark.slow, pytest.mark.node(flags=FLAGS + ["--backend-memory=32MiB"])]
+pytestmark = [pytest.mark.slow, pytest.mark.node(flags=FLAGS + ["--backend-memory=32MiB"]), pytest.mark.disk]
 
 
 @pytest.fixture(autouse=True)

@@ -21,7 +21,7 @@ from frames import DATA, SETTINGS, WINDOW_UPDATE, Frames, frame
 from node import Client, Node, check, error_of, standing_still, wait_until
 from witnesses import two, wait_well
 
-pytestmark = [pytest.mark.slow, pytest.mark.dedicated]
+pytestmark = [pytest.mark.slow, pytest.mark.dedicated, pytest.mark.disk]
 
 PAGE_BYTES, PAGE_INNER = 8192, 2
 SETTINGS_INITIAL_WINDOW_SIZE = 4

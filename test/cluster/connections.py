@@ -18,7 +18,7 @@ from group import Group, Grouped
 from node import PATIENCE, Client, Node, check, promised_to, wait_until
 from rawclients import watch
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 MANY, HOSTILE = 1100, 5000
 PROMISED_MOST = 1500 << 10       # 100 clients and the spare backends commit less than 200 MiB

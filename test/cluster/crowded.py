@@ -15,7 +15,7 @@ from group import Group, Grouped
 from inflight import FLAGS, MIB, TIMEOUT, all_succeed, begin_puts, stays_within
 from node import Client, noise, standing_still, wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 POD = 512 * MIB
 NO_MEMORY = "memory"

@@ -15,7 +15,7 @@ from node import Node, check, noise, wait_until
 from restorers import get, put
 from volumes import WithoutLinks, files
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 
 @pytest.mark.alone

@@ -14,7 +14,7 @@ import pytest
 
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 MIB = 1 << 20
 BUFFERS = ["--log-level=warn", "--warning-unary-request-duration=1m", "--shared-buffers=16MiB"]

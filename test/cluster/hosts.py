@@ -16,7 +16,7 @@ import pytest
 from node import Client, Node, check, error_of, missing, wait_until
 from volumes import from_inside, loop_mounted
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 XFS_MIB = 320
 FLAGS = ["--log-level=info", "--wal-segment-size=8388608", "--checkpoint-interval=200ms"]

@@ -28,7 +28,7 @@ from highest import Highest
 from model import Model, Query, record_of
 from node import PATIENCE, Client, check, wait_until
 
-pytestmark = [pytest.mark.manual, pytest.mark.plain, pytest.mark.busy]
+pytestmark = [pytest.mark.manual, pytest.mark.plain, pytest.mark.busy, pytest.mark.disk]
 
 UNITS = {"MiB": 1 << 20, "GiB": 1 << 30}
 MIB = UNITS["MiB"]

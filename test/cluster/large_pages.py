@@ -22,7 +22,7 @@ from node import Client, Node, check, missing
 MIB = 1 << 20
 BUFFERS = 8 * MIB
 
-pytestmark = [pytest.mark.smoke, pytest.mark.plain]
+pytestmark = [pytest.mark.smoke, pytest.mark.plain, pytest.mark.disk]
 
 
 @pytest.fixture(params=[16384, 65536])

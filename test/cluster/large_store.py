@@ -25,7 +25,7 @@ from group import Group, Grouped
 from node import Client, Node, check, noise, wait_until
 from upgrades import LAST, released
 
-pytestmark = [pytest.mark.slow, pytest.mark.busy, pytest.mark.plain]
+pytestmark = [pytest.mark.slow, pytest.mark.busy, pytest.mark.plain, pytest.mark.disk]
 
 MEMORY = 80 << 20
 KEYS, BATCH = 24000, 100

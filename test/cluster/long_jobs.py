@@ -22,7 +22,7 @@ from group import Group
 from node import PATIENCE, SLOW_DISK, Client, Node, change_members, check, noise, wait_until
 from volumes import loop_mounted
 
-pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.plain]
+pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.plain, pytest.mark.disk]
 
 VALUE = 60000
 # To read the store once.  The first exceeds a transfer's timeout (6 s), the server's request limit (7 s) and rusdctl's timeout (5 s).

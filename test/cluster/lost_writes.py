@@ -14,7 +14,7 @@ from changes import Change, Write, Writer
 from model import Model, Query, answer_of, new_value
 from node import Failure, check
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 LEASE = 7
 

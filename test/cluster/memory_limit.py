@@ -20,7 +20,7 @@ from frames import Frames
 from group import Group, Grouped
 from node import SLOW_WRITES, Client, Node, noise, wait_until, without
 
-pytestmark = [pytest.mark.slow, pytest.mark.plain]
+pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.disk]
 
 MIB = 1 << 20
 KEYS = 48       # of 1 MiB each

@@ -34,7 +34,7 @@ SYNCS = "fsync,fdatasync,syncfs"
 KEYS = {b"k%d" % i: os.urandom(3000) for i in range(100)}
 
 # In another test's copy of the mount table, a file system would stay shut down.
-pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.alone]
+pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.alone, pytest.mark.disk]
 strides = pytest.mark.parametrize("stride", amounts("STRIDE", slow=7, long=1))
 
 

@@ -27,7 +27,7 @@ from kills import ESSENTIAL, injection_points, kill_something
 from model import Model, Query, answer_of
 from node import PATIENCE, SLOW_DISK, Client, Failure, Node, check, error_of, standing_still, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.busy, pytest.mark.dedicated]
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.busy, pytest.mark.dedicated, pytest.mark.disk]
 
 MIB = 1 << 20
 FLAGS = ["--log-level=info", "--warning-unary-request-duration=1m"]

@@ -12,7 +12,7 @@ import pytest
 from cluster import Cluster
 from node import SLOW_WRITES, Client, Node, check, error_of, standing_still, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.inject]
+pytestmark = [pytest.mark.slow, pytest.mark.inject, pytest.mark.disk]
 
 HELD_FOR = 1.0                  # seconds that each write waits in vain
 

@@ -31,7 +31,7 @@ from kills import essentials, injection_points, kill_something
 from node import PATIENCE, Client, Failure, Node, check, noise, wait_until
 from tiers import amounts
 
-pytestmark = pytest.mark.busy
+pytestmark = [pytest.mark.busy, pytest.mark.disk]
 
 REPLAY = 15 * PATIENCE          # seconds that the log of a long run may take on a busy machine
 

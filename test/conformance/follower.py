@@ -17,8 +17,6 @@ import vectors
 from cluster import Cluster, Member
 from node import Client, check, error_of, free_ports, wait_until
 
-pytestmark = pytest.mark.plain
-
 FLAGS = ["--log-level=error", "--quota-mode=etcd", "--wal-segment-size=1MiB",
          "--heartbeat-interval=100", "--election-timeout=1000"]         # as recorded: waits depend on them
 # Some recordings set 100 ms to allow leases of 1 s.  Any timeout up to 666 ms does that, and 100 ms would cause elections.
@@ -192,10 +190,9 @@ def changes_members(scenario: dict[str, Any]) -> bool:
 
 
 def conversations():
-    """A fifth of them also run with sanitizers."""
+    """The gate runs a tenth of them, and so do the sanitizers."""
     for number, scenario in enumerate(vectors.listed("node.list", "cluster.list")):
-        marks = ["smoke" if scenario["name"] == SMOKE else "slow"] + ["busy"] * ("timed" in scenario)
-        marks += ["plain"] * (number % 5 != 2 and scenario["name"] != SMOKE)
+        marks = ["smoke" if scenario["name"] == SMOKE else "slow" if number % 10 == 2 else "long"] + ["busy"] * ("timed" in scenario)
         yield pytest.param(scenario, id=scenario["name"], marks=[getattr(pytest.mark, name) for name in marks])
 
 

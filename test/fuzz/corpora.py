@@ -23,6 +23,7 @@ def setting(target, name):
 
 
 @pytest.mark.smoke
+@pytest.mark.corpus
 def test_corpus(target, build, run_tap):
     run_tap("%s/test/fuzz/%s" % (build, target), "test/fuzz/corpus/" + target)
 

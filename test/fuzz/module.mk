@@ -11,7 +11,7 @@
 # and a small corpus in test/fuzz/corpus/<target>/ (what a fuzzer has found goes there too, named for
 # what it broke).  test/fuzz/make-corpus writes seeds for the formats that need checksums.
 #
-#	make check-fuzz-corpus              plain build: each file of each corpus once
+#	make check-only TESTS=test/fuzz     each file of each corpus once
 #	make check-fuzz SEED=1              clang and libFuzzer, a fixed number of inputs for each target
 #	make fuzz SECONDS=60                the same, that long for each target
 #	make fuzz FUZZ_ONLY="fuzz_entry"    these only

@@ -1,9 +1,10 @@
-"""A pytest plugin that selects tests by tier and shard, and runs no more of them at once than the cores can serve.
+"""A pytest plugin that selects tests by tier, and runs no more of them at once than the cores can serve.
 
 test/lib/tiers.py
 """
 from __future__ import annotations
 
+import collections
 import contextlib
 import os
 import socket
@@ -60,30 +61,42 @@ def is_sanitized(config):
 
 def pytest_addoption(parser):
     parser.addoption("--tiers", default="quick,smoke,slow", help="tiers to run, of %s" % ",".join(TIERS))
-    parser.addoption("--shard", default="1/1", metavar="K/N", help="run every Nth of the selected tests, starting with the Kth")
+    parser.addoption("--background", action="store_true", help="use only the CPU time that other runs leave; for tests without timers")
 
 
 def pytest_configure(config):
+    if config.option.background:
+        os.nice(19)
     unknown = set(config.option.tiers.split(",")) - set(TIERS)
     if unknown:
         raise pytest.UsageError("--tiers: unknown tier %s" % ", ".join(unknown))
-    index, _, count = config.option.shard.partition("/")
-    if not (index.isdigit() and count.isdigit() and 1 <= int(index) <= int(count)):
-        raise pytest.UsageError("--shard must be K/N, with K from 1 to N")
+
+
+def interleaved(items):
+    """Spreads each file's tests over the run.  They tend to need the same, and would all wait or all compute at once."""
+    files = collections.defaultdict(list)
+    for item in items:
+        files[item.path].append(item)
+    progress = {item: number / len(tests) for tests in files.values() for number, item in enumerate(tests)}
+    return sorted(items, key=progress.get)
+
+
+def pytest_itemcollected(item):
+    if not {"seed", "seeds"}.isdisjoint(item.fixturenames):
+        item.add_marker(pytest.mark.seeded)
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     wanted, sanitized = set(config.option.tiers.split(",")), is_sanitized(config)
-    index, count = map(int, config.option.shard.split("/"))
     selected = [item for item in items if tiers_of(item) & wanted and not (sanitized and item.get_closest_marker("plain"))]
-    selected = selected[index - 1::count] + [item for item in items if not tiers_of(item)]
+    selected += [item for item in items if not tiers_of(item)]
     config.hook.pytest_deselected(items=list(set(items) - set(selected)))
     for item in selected:
         if tiers_of(item) & {"long", "manual"} and not item.get_closest_marker("timeout") and not item.get_closest_marker("clients"):
             item.add_marker(pytest.mark.timeout(LONG_TIMEOUT + int(os.environ.get("SECONDS") or 0)))
     # A group runs serially, so it starts first.  Busy tests go last, because they pack the cores evenly.
-    items[:] = sorted(selected, key=lambda item: (not item.get_closest_marker("xdist_group"), bool(item.get_closest_marker("busy"))))
+    items[:] = sorted(interleaved(selected), key=lambda item: (not item.get_closest_marker("xdist_group"), bool(item.get_closest_marker("busy"))))
 
 
 def pytest_runtest_setup(item):
@@ -96,6 +109,8 @@ def pytest_xdist_auto_num_workers(config):
     """One test that is named runs in this process, so that -s and --pdb work."""
     if len(config.args) == 1 and "::" in config.args[0]:
         return 0
+    if config.option.background:
+        return CORES
     return SLOTS if config.option.tiers == "smoke,slow" else WORKERS_PER_CORE * CORES
 
 
@@ -132,5 +147,6 @@ def slots(count):
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item):
     # Sanitizers more than double the CPU time of servers.
-    with slots(SLOTS_PER_CORE if item.get_closest_marker("busy") else 1 + 2 * is_sanitized(item.config)):
+    needed = SLOTS_PER_CORE if item.get_closest_marker("busy") else 1 + 2 * is_sanitized(item.config)
+    with contextlib.nullcontext() if item.config.option.background else slots(needed):
         yield

@@ -1,4 +1,4 @@
-"""The harness fails what it must fail, its shards cover every test once, and no module imports one with tests.
+"""The harness fails what it must fail, and no module imports one with tests.
 
 test/lint/harness.py
 """
@@ -48,13 +48,13 @@ def test_good_program(run_tap):
 '''
 
 
-def run_pytest(directory, *arguments):
+def run_pytest(directory):
     """It runs within this test's slot, so it must not wait for another."""
     path = pathlib.Path(directory, "samples.py")
     path.write_text(SAMPLES)
     start = "import contextlib, pytest, sys, tiers; tiers.slots = contextlib.nullcontext; sys.exit(pytest.main())"
     return subprocess.run([sys.executable, "-c", start, "-c", "pytest.ini", "-p", "conftest", "-o", "cache_dir=" + directory, "-q", "-n0",
-                           "-W", "ignore::pytest.PytestAssertRewriteWarning", path, *arguments], stdout=subprocess.PIPE, text=True,
+                           "-W", "ignore::pytest.PytestAssertRewriteWarning", path], stdout=subprocess.PIPE, text=True,
                           env=dict(os.environ, PYTHONPATH="%s/test:%s/test/lib" % (TOP, TOP), PYTEST_ADDOPTS="", REQUIRE_TOOLS="1"))
 
 
@@ -65,13 +65,6 @@ def test_failures(directory):
     for text in ("this test is in no tier", "a tool is not installed", "is still running"):
         assert text in done.stdout
     assert os.listdir(re.search("data and logs are kept in (.*)", done.stdout).group(1)) == ["evidence"]
-
-
-def test_shards(directory):
-    def collected(shard):
-        return re.findall(r"::.*", run_pytest(directory, "--collect-only", "-m", "quick", "--shard", shard).stdout)
-    everything = collected("1/1")
-    assert len(everything) == 7 and sorted(collected("1/2") + collected("2/2")) == sorted(everything)
 
 
 def test_real_connection_errors_are_not_retried():

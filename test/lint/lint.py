@@ -15,8 +15,8 @@ from node import missing
 
 CLANG = "clang-22"
 TIDY_PARTS = 8                  # so that all cores share the work
-# Those of the shards, and those for debugging.  clang-tidy reports clang's warnings for all files of the plain build.
-VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "INJECT=1", "CC=%s ASAN=1 FUZZ=1" % CLANG, "LIBRARIES=1"]
+# Those that the gate does not build whole.  clang-tidy reports clang's warnings for all files of the plain build.
+VARIANTS = ["ASAN=1 INJECT=1", "TSAN=1", "DEBUG=1", "CC=%s ASAN=1 FUZZ=1" % CLANG, "LIBRARIES=1"]
 
 pytestmark = [pytest.mark.smoke, pytest.mark.busy, pytest.mark.plain]
 

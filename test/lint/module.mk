@@ -15,9 +15,9 @@ docs: $(BUILD)/test/lint/docs
 	$(PYTHON) test/lint/make-docs $<
 	contrib/monitoring/make-dashboard >contrib/monitoring/dashboard.json
 
-# The flags with which the checks parse the sources.
+# The flags with which the checks parse the sources: those of the plain build.
 $(BUILD)/lint-flags: $(FLAGS_FILE)
-	@echo '$(filter-out $(GCC_ONLY),$(BASE_CFLAGS)) -I$(BUILD)/gen/proto' >$@
+	@echo '$(filter-out $(GCC_ONLY) -DRUSD_INJECT,$(BASE_CFLAGS)) -I$(BUILD)/gen/proto' >$@
 lint-programs: $(BUILD)/test/lint/docs $(BUILD)/lint-flags $(COMPLETIONS_H) $(DICTIONARY_INC)
 
 # For test/lint/variants.

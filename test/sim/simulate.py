@@ -23,7 +23,7 @@ def simulate(build, run_tap):
     return lambda seeds, *mode: run_tap(build + "/test/sim/simulator", *mode, *arguments(seeds), "--jobs", 1)
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(50, smoke=60, slow=2000, long=10000))
+@pytest.mark.parametrize("seeds", seed_ranges(50, smoke=60, slow=600, long=10000))
 def test_clusters(simulate, seeds):
     simulate(seeds)
 
@@ -48,7 +48,7 @@ def test_liveness(simulate, seeds):
     simulate(seeds, "--liveness")
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(20, slow=400, long=10000))
+@pytest.mark.parametrize("seeds", seed_ranges(20, slow=200, long=10000))
 def test_drawn_options(simulate, seeds):
     """The options follow from the first seed, so that a failure repeats."""
     chooser = random.Random(seeds[0])

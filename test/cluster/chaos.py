@@ -222,8 +222,8 @@ def is_rusd(server):
 
 @pytest.mark.inject
 @pytest.mark.parametrize("tier", lengths("smoke", "slow", "long"))
-def test_three_members(server, waldump, build, seed, tier):
-    plan, rusd = Plan(tier, build, seed), is_rusd(server)
+def test_three_members(server, waldump, seed, tier):
+    plan, rusd = Plan(tier, seed), is_rusd(server)
     run_chaos(server, plan, plan.select(ANY_SERVER + (PROCESSES + INJECTED if rusd else [])), waldump=waldump if rusd else None)
 
 
@@ -231,6 +231,6 @@ def test_three_members(server, waldump, build, seed, tier):
 def test_two_members_and_a_witness(server, build, seed, tier):
     if not is_rusd(server):
         pytest.skip("only rusd has witnesses")
-    plan = Plan(tier, build, seed)
+    plan = Plan(tier, seed)
     with Witness(build + "/rusd_witness") as witness:
         run_chaos(server, plan, plan.select(ANY_SERVER + PROCESSES) + [killing(witness)], witness)

@@ -20,7 +20,7 @@ from cluster import Cluster
 from node import PATIENCE, SLOW_WRITES, Client, Node, check, error_of, noise, standing_still, wait_until
 from volumes import SIZE_MIB, disarm, error_of_write, fill, from_inside, loop_mounted, tmpfs
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.disk]
 
 # One disk has room for three segments and little more.  The other one is full at another place of a segment.
 INSIDE_MIB = (40, 45)
@@ -83,10 +83,13 @@ def test_scattered(program: str, place: str) -> None:
     """All leaves lose keys on a full disk.  Neither their new pages nor what is deleted fit at once, but the node gets room from inside."""
     with Node(program, ["--log-level=warn", "--wal-segment-size=8MiB"], directory=place) as server:
         client = Client(server.endpoint)
-        written, error = 0, None
-        while error is None:
-            error = error_of(client.put, b"k%05d" % written, os.urandom(1000))
-            written += error is None
+        written = 0
+        # Large transactions fill the disk cheaply, and single puts take what they leave.
+        for count in (100, 1):
+            while not (error := error_of(client.call, "KV/Txn", client.message("TxnRequest", success=[
+                    client.message("RequestOp", request_put=client.message("PutRequest", key=b"k%05d" % i, value=os.urandom(1000)))
+                    for i in range(written, written + count)]))):
+                written += count
         print("# after %d writes: %s" % (written, error))
         refused = []
 

@@ -22,7 +22,7 @@ from node import children_of, kill_together, send
 from tiers import TIERS, tier_marks
 
 Rule = tuple[str, str, dict[str, Any]]
-SECONDS = {"smoke": 5, "slow": 60, "long": 1800}
+SECONDS = {"smoke": 5, "slow": 10, "long": 1800}       # at least: a run lasts until each kind has had its turn
 
 
 def lengths(*tiers):
@@ -35,8 +35,8 @@ def lengths(*tiers):
 class Plan:
     """The duration of a run and its kinds of faults.  CHAOS=SECONDS and KINDS=KIND,... replace those of the tier."""
 
-    def __init__(self, tier, build, seed):
-        self.seconds = float(os.environ.get("CHAOS") or SECONDS[tier] / (10 if "-asan" in build else 1))
+    def __init__(self, tier, seed):
+        self.seconds = float(os.environ.get("CHAOS") or SECONDS[tier])
         self.only = os.environ.get("KINDS") or ("isolate,kill-node" if tier == "smoke" else None)
         self.seed = seed
 

@@ -1,4 +1,4 @@
-"""Hostile clients guess passwords, ask for 10,000 tokens at once, show wrong tokens, and send bad JSON, while another client puts keys.
+"""Hostile clients guess passwords, ask for thousands of tokens at once, show wrong tokens, and send bad JSON, while another client puts keys.
 
 They get etcd's answers and no key; all puts of the other client succeed; no backend takes more memory than the start says; and afterwards no password, token or hash
 stands where somebody reads it.  How long the other client waits is printed, not judged.
@@ -25,10 +25,11 @@ import pytest
 from bombs import BOMBS, endless, explode, post, trickle
 from leaks import HASHES_BELONG, dumped, find, in_files
 from node import TOP, Client, Node, alive, check, children_of, error_of, title_of, wait_until
+from tiers import amounts
 
 pytestmark = [pytest.mark.slow, pytest.mark.plain, pytest.mark.busy]
 
-LOGINS, CONNECTIONS = 10000, 8
+CONNECTIONS = 8
 QUIET = 500                     # puts of the other client before the hostile ones begin
 WRONG = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
 LATE = ("UNAVAILABLE", "etcdserver: request timed out")
@@ -168,10 +169,10 @@ class Attack:
             self.guesses[error_of(self.login(client, ("root", "ann", "nobody")[number % 3], "%s %d" % (self.mark, number)).result)] += 1
         client.close()
 
-    def many_logins(self) -> None:
+    def many_logins(self, count: int) -> None:
         """Many clients log in at once.  One of ten knows the password."""
         clients = [Client(self.node.endpoint) for _ in range(CONNECTIONS)]
-        calls = [(number % 10 == 0, self.login(clients[number % CONNECTIONS], "bob", self.password("bob" if number % 10 == 0 else "ann"))) for number in range(LOGINS)]
+        calls = [(number % 10 == 0, self.login(clients[number % CONNECTIONS], "bob", self.password("bob" if number % 10 == 0 else "ann"))) for number in range(count)]
         self.logged_in("ann")[0].close()                # a client that comes later still has its turn
         answers = collections.Counter((knows, error_of(call.result)) for knows, call in calls)
         print("# %s" % ", ".join("%d %s: %s" % (count, "with the password" if knows else "without", error[1] if error else "a token")
@@ -254,7 +255,7 @@ class Attack:
 
     # ---- all of it ----
 
-    def go(self) -> None:
+    def go(self, logins: int) -> None:
         """Lets all clients run.  Returns when they have ended."""
         self.found()
         begun = time.monotonic()
@@ -264,7 +265,7 @@ class Attack:
             wait_until(lambda: len(other.lines) > QUIET or not alive(other.process.pid), "the other client puts")
             disturbed = time.monotonic()
             guesser.start()
-            self.many_logins()
+            self.many_logins(logins)
             self.made_up_tokens()
             self.old_tokens()
             self.bad_json()
@@ -331,9 +332,10 @@ class Attack:
 
 @pytest.mark.dedicated
 @pytest.mark.node(flags=FLAGS)
-def test_hostile_clients(node, waldump, seed):
+@pytest.mark.parametrize("logins", amounts("LOGINS", slow=2500, long=10000))
+def test_hostile_clients(node, waldump, seed, logins):
     attack = Attack(node, waldump, seed)
-    attack.go()
+    attack.go(logins)
     attack.no_secret_shows()
     attack.planted_secrets_show()
 

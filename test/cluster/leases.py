@@ -27,7 +27,7 @@ from rusdfaults import PROCESSES, KillKind, StopRaft
 
 pytestmark = [pytest.mark.inject, pytest.mark.busy]
 
-LEASES = 10000
+LEASES = {"slow": 2000, "long": 10000}
 KEEPERS = 6                     # streams of keepalives
 TTLS = [2, 10, 10, 15]          # seconds
 LASTS = (1.0, 4.0)              # seconds of a fault: longer than the shortest lease at times
@@ -58,7 +58,8 @@ def is_lost(error: Optional[Tuple[str, str]]) -> bool:
 
 
 class Run:
-    def __init__(self, cluster: Cluster, args: Plan, kinds: List[Type[Fault]]) -> None:
+    def __init__(self, cluster: Cluster, args: Plan, kinds: List[Type[Fault]], count: int) -> None:
+        self.count = count
         self.cluster, self.args, self.kinds, self.chooser = cluster, args, kinds, random.Random(args.seed)
         self.lives = {name: 0 for name in cluster.members}              # needed by the faults, like the next field
         self.ops: List[Any] = []
@@ -104,7 +105,7 @@ class Run:
         """Grants some leases at once, each with one to three keys.  Half of them are kept alive to the end, the others until some time before."""
         client = Client(self.endpoint()).connect()
         message, most = client.message, time.monotonic() + self.args.seconds
-        for _ in range(0, LEASES, 50):
+        for _ in range(0, self.count, 50):
             made, began = [], time.monotonic()
             for _ in range(50):
                 ttl, until = self.chooser.choice(TTLS), self.chooser.choice([float("inf"), self.chooser.uniform(began, most)])
@@ -234,17 +235,17 @@ class Run:
         print("# faults (felt): %s" % ", ".join("%s %d" % item for item in sorted(self.felt.items())))
         for text, count in self.counts.most_common(12):
             print("#   %6d  %s" % (count, text))
-        check(self.counts["kept"] > LEASES, "too few keepalives were answered")
+        check(self.counts["kept"] > self.count, "too few keepalives were answered")
         missing = sorted(kind.kind for kind in self.kinds if not self.felt[kind.kind])
         check(len(missing) * 2 <= len(self.kinds), "these faults had no effect: %s" % ", ".join(missing))
 
 
 @pytest.mark.parametrize("tier", lengths("slow", "long"))
-def test_leases_under_faults(server, build, seed, tier):
-    plan, rusd = Plan(tier, build, seed), "rusd" in os.path.basename(server)
+def test_leases_under_faults(server, seed, tier):
+    plan, rusd = Plan(tier, seed), "rusd" in os.path.basename(server)
     kinds = [StopNode, KillNode, KillAll, MoveLeader, Isolate] + ([StopRaft] + [kind for kind in PROCESSES if issubclass(kind, KillKind)] if rusd else [])
     with Cluster(server, 3, seed, election_ms=ELECTION_MS) as cluster:
-        run = Run(cluster, plan, plan.select(kinds))
+        run = Run(cluster, plan, plan.select(kinds), LEASES[tier])
         try:
             run.form()
             run.grant()

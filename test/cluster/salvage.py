@@ -34,7 +34,7 @@ from page_edits import BUMP, CORRUPT, KEYS, PAGE, SECTOR, overwrite, reseal
 from restorable import wait_restorable
 from tiers import amounts
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("salvage")]        # each worker would make its own World
 
 KEY_INDEX, HISTORY, SYSTEM = 1120, 1136, 1152       # offsets of the roots in the control record
 FLAGS = ["--wal-segment-size=1MiB", "--checkpoint-interval=24h", "--bcrypt-cost=4"]

@@ -310,8 +310,8 @@ class Run:
 
 
 @pytest.mark.parametrize("tier", lengths("smoke", "slow", "long"))
-def test_watches_under_faults(server, build, seed, tier):
-    plan, rusd = Plan(tier, build, seed), "rusd" in os.path.basename(server)
+def test_watches_under_faults(server, seed, tier):
+    plan, rusd = Plan(tier, seed), "rusd" in os.path.basename(server)
     kinds = [kind for kind in ANY_SERVER if not issubclass(kind, Links)] + [kind for kind in ANY_SERVER if kind.kind in ("isolate", "delay-one-way")]
     kinds += [kind for kind in PROCESSES if issubclass(kind, KillKind)] + [Lagging] if rusd else []
     flags = ["--max-request-bytes=500000", "--%swatch-progress-notify-interval=500ms" % ("" if rusd else "experimental-")]

@@ -19,11 +19,12 @@ from node import PATIENCE, TOP, Client, Node, free_ports, missing, wait_until
 from restorable import wait_restorable
 
 RESTORE = "--restore-from-archive"
-# Logs each call with its input, and delays those that match a line of the file "hold".
+# Logs each call with its input, and delays those that match a line of the file "hold".  Starting rclone is most of these tests' CPU time.
 WRAPPER = """#!/bin/sh
 call="$* $(test "$1" = rcat || cat /dev/stdin | tr '\\n' ' ')"
 echo "$call" >> {0}/calls
-while echo "$call" | grep -qf {0}/hold; do sleep 0.1; done
+while test -s {0}/hold && echo "$call" | grep -qf {0}/hold; do sleep 0.1; done
+export GOGC=off GOMEMLIMIT=256MiB
 exec {1} "$@"
 """
 
@@ -153,7 +154,7 @@ class Shell:
         return ended.stdout
 
 
-@pytest.fixture(params=["rclone", TOOLS + "rclone"], ids=["system", "recent"])
+@pytest.fixture(params=["rclone", pytest.param(TOOLS + "rclone", marks=pytest.mark.long)], ids=["system", "recent"])
 def shell(request, program, ctl):
     with Node(program, start=False) as node:
         node.name = "default"

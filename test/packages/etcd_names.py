@@ -16,7 +16,7 @@ import pytest
 
 from node import PATIENCE, TOP, check
 
-pytestmark = pytest.mark.smoke
+pytestmark = [pytest.mark.smoke, pytest.mark.xdist_group("installed")]
 
 PREFIX = "/opt/rusd"
 

@@ -287,18 +287,33 @@ client_may_give_up(void **state)
 	assert_int_equal(net_session_streams(peer->server), 0);
 }
 
-/* Returns a stream of three messages so far, whose deadline has just passed. */
+static void
+pass_second(void)
+{
+	peer->now_ns += SECOND;
+	(void) net_session_timers(peer->server, peer->now_ns);
+	peer_pump(peer);
+}
+
+static void
+set_window(uint32_t bytes)
+{
+	nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, bytes};
+
+	assert_int_equal(nghttp2_submit_settings(peer->client, 0, &entry, 1), 0);
+	peer_pump(peer);
+}
+
+/* Returns an idle stream that has sent three messages, and whose deadline is in a second. */
 static PeerStream *
-stream_past_deadline(Messages *messages, uint32_t window)
+stream_with_deadline(Messages *messages)
 {
 	static const uint8_t body[] = {0, 0, 0, 0, 1, 'a'};
-	nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window};
 	PeerRequest request = {.body = body, .length = sizeof(body), .more_count = 1};
 	PeerStream *stream;
 
 	peer->on_call = keep_call;
 	peer_init(peer, NULL);
-	assert_int_equal(nghttp2_submit_settings(peer->client, 0, &entry, 1), 0);
 	request.more[0] = peer_header("grpc-timeout", "1S");
 	stream = peer_submit(peer, &request);
 	peer_pump(peer);
@@ -306,35 +321,70 @@ stream_past_deadline(Messages *messages, uint32_t window)
 	net_call_reply_stream(kept, &messages->source);
 	peer_pump(peer);
 	assert_false(stream->closed);
-	peer->now_ns += SECOND;
-	(void) net_session_timers(peer->server, peer->now_ns);
-	peer_pump(peer);
-	assert_int_equal(messages->closed, 1);
 	return stream;
+}
+
+static void
+assert_expired(const PeerStream *stream, const Messages *messages)
+{
+	assert_true(stream->closed && stream->ended);
+	assert_false(stream->was_reset);
+	assert_string_equal(stream->grpc_status, "4");
+	assert_int_equal(messages->closed, 1);
 }
 
 static void
 deadline_ends_a_stream(void **state)
 {
 	Messages messages = make_messages(10);
-	PeerStream *stream = stream_past_deadline(&messages, 65535);
+	PeerStream *stream = stream_with_deadline(&messages);
 
 	(void) state;
-	assert_true(stream->closed && stream->ended);
-	assert_false(stream->was_reset);
-	assert_string_equal(stream->grpc_status, "4");
+	pass_second();
+	assert_expired(stream, &messages);
 	assert_messages(stream, 3);
+}
+
+static void
+deadline_ends_a_busy_stream(void **state)
+{
+	Messages messages = make_messages(10);
+	PeerStream *stream = stream_with_deadline(&messages);
+
+	(void) state;
+	messages.allowed = 4;
+	net_call_resume(kept);
+	pass_second();
+	assert_expired(stream, &messages);
+}
+
+static void
+deadline_waits_for_flow_control(void **state)
+{
+	Messages messages = make_messages(10);
+	PeerStream *stream = stream_with_deadline(&messages);
+
+	(void) state;
+	set_window(0);
+	pass_second();
+	assert_false(stream->closed);
+	set_window(65535);
+	assert_expired(stream, &messages);
 }
 
 static void
 deadline_resets_a_blocked_stream(void **state)
 {
 	Messages messages = make_messages(10);
-	PeerStream *stream = stream_past_deadline(&messages, 0);
+	PeerStream *stream = stream_with_deadline(&messages);
 
 	(void) state;
+	set_window(0);
+	pass_second();
+	pass_second();
 	assert_true(stream->was_reset);
 	assert_int_equal(stream->reset_code, NGHTTP2_CANCEL);
+	assert_int_equal(messages.closed, 1);
 }
 
 static void
@@ -675,6 +725,8 @@ main(void)
 		TEST(stream_may_end_with_a_status),
 		TEST(client_may_give_up),
 		TEST(deadline_ends_a_stream),
+		TEST(deadline_ends_a_busy_stream),
+		TEST(deadline_waits_for_flow_control),
 		TEST(deadline_resets_a_blocked_stream),
 		TEST(client_that_goes_on_is_told_to_stop),
 		TEST(compressed_messages_are_taken),

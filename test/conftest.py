@@ -163,7 +163,9 @@ def descendants(pid):
 
 @pytest.fixture(scope="session")
 def tmpfs_directory(pytestconfig):
-    """None in a container whose /dev/shm is small, or cannot hold the tests' scripts."""
+    """None in a container whose /dev/shm is missing or small, or cannot hold the tests' scripts."""
+    if not os.access(TMPFS, os.W_OK):
+        return None
     found = os.statvfs(TMPFS)
     needed = TMPFS_PER_CORE * pytestconfig.pluginmanager.get_plugin("tiers").CORES
     return TMPFS if found.f_bavail * found.f_frsize >= needed and not found.f_flag & os.ST_NOEXEC else None

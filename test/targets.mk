@@ -52,8 +52,10 @@ BATCH := test/lint test/sim test/fuzz
 REST = $(PYTEST) --build=$(CHECKED_BUILD) --tiers=smoke,slow
 check-rest: venv
 	+@$(call build,INJECT=1 test-programs)
-	@$(REST) --background --timeout=3600 $(BATCH) >$(CHECKED_BUILD)/batch.log 2>&1 & \
-		$(REST) $(BATCH:%=--ignore=%); status=$$?; wait $$! || status=1; cat $(CHECKED_BUILD)/batch.log; exit $$status
+	@$(REST) --background --timeout=3600 -o cache_dir=build/pytest/batch $(BATCH) >$(CHECKED_BUILD)/batch.log 2>&1 & \
+		trap "kill -INT $$!" INT TERM; \
+		$(REST) $(BATCH:%=--ignore=%); status=$$?; wait $$! || status=1; \
+		echo '---- $(BATCH)'; cat $(CHECKED_BUILD)/batch.log; exit $$status
 QUICK_AND_CORPORA := --tiers=quick,smoke -m 'quick or corpus'
 $(call suite, quick-and-corpora, quick-programs fuzz-programs, $$(QUICK_AND_CORPORA))
 sanitized-programs:

@@ -264,9 +264,10 @@ certificates_are_found_in_any_text(void **state)
 	has_certificates(join(one, replace(join("\n", two), "\n", "\n# ")), 1);
 	has_certificates(join("-----BEGIN OTHER-----\nAAAA\n-----END OTHER-----\n", one), 1);
 	/* all that is between the first and the last line on one */
-	has_certificates(
-		replace(replace(replace(one, "\n", ""), "E-----", "E-----\n"), "-----END", "\n-----END"),
-		1);
+	has_certificates(replace(replace(replace(one, "\n", ""), "BEGIN CERTIFICATE-----",
+									 "BEGIN CERTIFICATE-----\n"),
+							 "-----END", "\n-----END"),
+					 1);
 }
 
 static void

@@ -94,6 +94,14 @@ def test_gofmt():
     assert subprocess.check_output([gofmt, "-l", *source.files(r"\.go$")], text=True) == ""
 
 
+def test_rustfmt():
+    run("rustfmt", "--check", "--edition=2024", *source.files(r"\.rs$"))
+
+
+def test_java_format():
+    run("clang-format", "--dry-run", *source.files(r"\.java$"))
+
+
 def test_ruff():
     run("ruff", "check", "--no-cache", "--output-format", "concise", *python_files())
 

@@ -32,6 +32,6 @@ lint-update:
 	test/lint/length --update
 
 format:
-	find src test -name '*.[ch]' ! -name '*list.h' | xargs clang-format -i
+	find src test -name '*.[ch]' ! -name '*list.h' -o -name '*.java' | xargs clang-format -i
 
 .PHONY: docs lint-programs show-compiler shape lint-update format

@@ -142,3 +142,5 @@ RUSD_STATUS(STANDBY_PROTECTED, GRPC_UNAUTHENTICATED, "rusd: this standby has dat
 RUSD_STATUS(SNAPSHOT_UNCONFIRMED, GRPC_FAILED_PRECONDITION, "rusd: this member could not confirm in time that it has all acknowledged writes: use another member, or stop this one and accept what it has with `rusdctl snapshot save --data-dir DIR NEW_FILE`")
 /* Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not UNKNOWN. */
 RUSD_STATUS(RESPONSE_LOST, GRPC_UNKNOWN, "rusd: the write was applied, but its response is lost: read the current state instead of repeating it")
+/* Follows the cancellation, which python-etcd3 and older releases of Patroni ignore. */
+RUSD_STATUS(WATCH_DENIED, GRPC_UNAVAILABLE, "rusd: this watch stream was closed because a watch has lost its permission: resume the other watches after the last revision received")

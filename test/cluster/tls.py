@@ -595,8 +595,10 @@ def test_peer_matrix(program: str, files: Files) -> None:
             check(refusal(node.peer, peers.context(pair)) is not None, "a certificate %s is taken" % name)
             told(node, reason, "peer")
     if is_rusd(program):                                # the distribution's etcd does not have this flag yet
-        with peer_node(program, peers, "--peer-skip-client-san-verification") as node:
+        with peer_node(program, peers, "--peer-skip-client-san-verification", "--peer-client-cert-auth=false") as node:
+            node.flags.remove("--peer-client-cert-auth")
             node.start()
+            check(refusal(node.peer, peers.context()) is not None, "a CA file alone requires no certificate")
             check(refusal(node.peer, peers.context(peers.bad[-1][1])) is None, "without a look at the address another host is refused")
 
 

@@ -707,6 +707,31 @@ other_lost_settings_are_only_reported(void **state)
 		"--peer-trusted-ca-file=a --strict-security");
 }
 
+#define PLAIN_PEERS "--listen-peer-urls=http://0.0.0.0:1 " PEER_PAIR "--peer-trusted-ca-file=a "
+#define DECLINED "--peer-client-cert-auth=false "
+
+static void
+declined_peer_files_are_a_warning(void **state)
+{
+	static const LostSetting in_file = {"peer", "http", "", NULL,
+										PEERS_MTLS ", client-cert-auth: false}"};
+
+	(void) state;
+	accepted(PLAIN_PEERS DECLINED "--strict-security");
+	assert_false(config_ignores_protection());
+	told("an access control flag has no effect");
+	accepted(PLAIN_PEERS DECLINED "--peer-trusted-ca-file=a --peer-auto-tls --peer-crl-file=r");
+	accepted("--listen-peer-urls=http://0.0.0.0:1 " DECLINED "--peer-crl-file=r");
+	refused_with(PLAIN_PEERS DECLINED "--peer-cert-allowed-cn=a", LACKS);
+	refused_with(PLAIN_PEERS "--peer-client-cert-auth " DECLINED, LACKS);
+	refused_with("--listen-peer-urls=https://0.0.0.0:1 " PEER_PAIR DECLINED "--peer-crl-file=r",
+				 LACKS);
+	assert_int_equal(parse_listening(&in_file, "0.0.0.0"), 1);
+	told(LACKS);
+	(void) setenv("ETCD_PEER_CLIENT_CERT_AUTH", "false", 1);
+	accepted(PLAIN_PEERS "--strict-security");
+}
+
 static void
 no_listener_trusts_the_system_cas(void **state)
 {
@@ -746,6 +771,7 @@ main(void)
 		plain_test(restrictions_that_apply_to_nothing_are_reported),
 		file_test(a_lost_restriction_is_refused_beyond_loopback),
 		file_test(other_lost_settings_are_only_reported),
+		file_test(declined_peer_files_are_a_warning),
 		plain_test(no_listener_trusts_the_system_cas),
 	};
 

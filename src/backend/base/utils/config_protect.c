@@ -398,21 +398,28 @@ has_plain_peer_url(void)
 		   has_plain_url(config.initial_advertise_peer_urls);
 }
 
-/* Is there a server certificate for an open peer port, and no sign of outgoing TLS that explains it? */
 static bool
-seems_to_expect_tls_peers(void)
+has_tls_peer_url(void)
 {
-	ConfigUrl url;
+	return config_urls_have_tls(config.listen_peer_urls) ||
+		   config_urls_have_tls(config.initial_advertise_peer_urls) ||
+		   config_urls_have_tls(config.initial_cluster);
+}
 
-	return *config.peer_cert_file != '\0' && is_exposed(PEERS, &url) &&
-		   !config_urls_have_tls(config.initial_advertise_peer_urls) &&
-		   !config_urls_have_tls(config.initial_cluster);
+/* tls_warn() reports these.  A configuration file's "false" shows no intent: etcd's sample has it. */
+static bool
+is_declined_peer_file(const char *flag)
+{
+	const char *name = restriction_flags[PEERS][BY_CERTIFICATE];
+
+	return config_list_has("peer-trusted-ca-file,peer-crl-file", flag, strlen(flag)) &&
+		   !has_tls_peer_url() && !config.peer_client_cert_auth && config_is_set(name) &&
+		   config_source(param_find(name, strlen(name))) != SOURCE_CONFIG_FILE;
 }
 
 bool
 protection_check(char error[CONFIG_ERROR_SIZE])
 {
-	bool peers_listen = config_urls_have_tls(config.listen_peer_urls);
 	const struct
 	{
 		bool holds;
@@ -435,10 +442,12 @@ protection_check(char error[CONFIG_ERROR_SIZE])
 		 "a peer URL has no TLS: use only https in --listen-peer-urls, "
 		 "--initial-advertise-peer-urls and --initial-cluster"},
 		/* The CA and the revocation list also apply to connections to members that have TLS. */
-		{!peers_listen,
+		{!config_urls_have_tls(config.listen_peer_urls),
 		 FLAGS("peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
 		 "no peer URL uses TLS: add an https URL to --listen-peer-urls"},
-		{!peers_listen && seems_to_expect_tls_peers(), FLAGS("peer-trusted-ca-file"),
+		{!has_tls_peer_url() && *config.peer_cert_file != '\0' &&
+			 is_exposed(PEERS, &(ConfigUrl){0}),
+		 FLAGS("peer-trusted-ca-file"),
 		 "no peer URL uses TLS: add an https URL to --listen-peer-urls, or use "
 		 "--peer-client-cert-file and --peer-client-key-file if TLS is only for a witness"},
 		{peers_have_automatic_tls(),
@@ -462,7 +471,7 @@ protection_check(char error[CONFIG_ERROR_SIZE])
 		{
 			const Param *param = param_find(*flag, strlen(*flag));
 
-			if (param_is_default(param, &config))
+			if (param_is_default(param, &config) || is_declined_peer_file(*flag))
 				continue;
 			(void) refuse(error, "--%s cannot take effect, because %s, or remove the setting",
 						  *flag, rules[i].reason);

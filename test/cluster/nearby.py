@@ -5,7 +5,10 @@ test/cluster/nearby.py
 import contextlib
 import json
 import os
+import pathlib
 import re
+import shutil
+import signal
 import subprocess
 
 import pytest
@@ -99,6 +102,63 @@ def test_default_that_a_configuration_file_replaces(program, tmp_path):
             check(ended.returncode == 1 and "but one.etcd is a data directory" in ended.stderr, ended.stderr)
         check(outcome("one", "one.etcd", "--check-config").returncode == 0, "the advice does not work")
         check(outcome("two", "new", "--check-config").returncode == 0, "the data of another member is a sign")
+
+
+def is_sign(node):
+    """Would an empty member refuse to start?  Looking must change nothing."""
+    def listing():
+        return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in pathlib.Path(node.data).rglob("*")}
+    before, checked = listing(), run(*node.argv(), "--check-config")
+    check(checked.returncode == ("#nearby)" in checked.stderr) and listing() == before, checked.stderr)
+    return checked.returncode == 1
+
+
+def test_unrelated_directories(program, tmp_path):
+    with Node(program, start=False) as node:
+        node.data = str(tmp_path / "data")
+        for name in "", "service.go", "archive/a.go", "control/a.go":
+            path = tmp_path / "member" / name
+            os.makedirs(path.parent if name else path, exist_ok=True)
+            path.touch()
+            check(not is_sign(node), name + " is a sign")
+        check(serves(node) == 0, "the member is not empty")
+
+
+@pytest.mark.parametrize("write", ["key", "user"])
+@pytest.mark.parametrize("server", ["program", "etcd"])
+def test_only_written_stores(program, request, tmp_path, server, write):
+    timers = ["--heartbeat-interval=20", "--election-timeout=200"] if server == "etcd" else []
+    with Node(request.getfixturevalue(server), timers, start=False) as old, Node(program, start=False) as node:
+        old.data, node.data = str(tmp_path / "default"), str(tmp_path)
+        old.start()
+        with contextlib.closing(Client(old.endpoint)) as client:
+            client.call("Maintenance/Alarm", client.message("AlarmRequest"))
+        old.stop()
+        check(not is_sign(node), "a store without writes is a sign")
+        # The sandbox must allow the startup process to find that out.
+        check(serves(node) == 0, "the member is not empty")
+        shutil.rmtree(tmp_path / "member")
+
+        for name in ("control", "wal") if server == "program" else ("snap/db", "wal"):
+            path = tmp_path / "default/member" / name
+            path.rename(tmp_path / "away")
+            check(is_sign(node), "a store without %s is no sign" % name)
+            (tmp_path / "away").rename(path)
+
+        old.start()
+        with contextlib.closing(Client(old.endpoint)) as client:
+            if write == "key":
+                client.put(b"key", b"value")
+            else:
+                client.call("Auth/UserAdd", client.message("AuthUserAddRequest", name="a", password="b"))
+        check(run(*node.argv(), "--check-config").returncode == 0, "a running store is a sign")
+        # Only the WAL may have the write.
+        old.stop(signal.SIGKILL)
+        check(is_sign(node), "a killed store is no sign")
+        old.start()
+        old.stop()
+        check(is_sign(node), "a stopped store is no sign")
+        refusal(node, "nearby")
 
 
 def test_siblings_are_no_sign(program, tmp_path):

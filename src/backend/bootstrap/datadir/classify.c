@@ -8,7 +8,6 @@
 
 #include <ctype.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -136,11 +135,9 @@ has(DirListing *listing, const char *name)
 	return exists_in(listing->path, name, &listing->error);
 }
 
-static bool
-is_ignored(void *arg, int directory, const char *name)
+bool
+datadir_is_ignored(void *, int, const char *name)
 {
-	(void) arg;
-	(void) directory;
 	return role_of_file(name) == ROLE_IGNORED;
 }
 
@@ -167,7 +164,7 @@ note_file(void *arg, int directory, const char *name)
 	listing->has_data_file |= role == ROLE_DATA && strncmp(name, "data.", strlen("data.")) == 0;
 	/* Images for etcd create directories before the first start, and disks may be mounted there. */
 	if (role != ROLE_IGNORED && role != ROLE_START && role != ROLE_LOCK && !listing->has_content)
-		listing->has_content = !fs_each(directory, name, is_ignored, NULL);
+		listing->has_content = !fs_each(directory, name, datadir_is_ignored, NULL);
 	if (role == ROLE_UNKNOWN)
 		(void) snprintf(listing->unknown, sizeof(listing->unknown), "%s", name);
 	if ((role != ROLE_DATA && role != ROLE_LOCK && role != ROLE_WAL) ||
@@ -310,122 +307,65 @@ datadir_classify(const char *path, const char *wal_dir, DirFacts *facts)
 	return facts->kind;
 }
 
-/* ---- nearby data directories ---- */
-
-typedef struct NearbySearch
-{
-	const char *path;
-	char *found;
-} NearbySearch;
-
-static bool
-is_same_file(const struct stat *file, const char *directory, const char *suffix)
-{
-	char path[JOINED_BYTES];
-	struct stat other;
-
-	(void) snprintf(path, sizeof(path), "%s%s", directory, suffix);
-	return stat(path, &other) == 0 && other.st_dev == file->st_dev && other.st_ino == file->st_ino;
-}
-
-/* Does search->found have another member's directory? */
-static bool
-is_other_data_directory(const NearbySearch *search)
-{
-	char path[JOINED_BYTES];
-	struct stat member;
-	DirFacts facts;
-
-	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER, search->found);
-	if (stat(path, &member) != 0 || !S_ISDIR(member.st_mode) ||
-		is_same_file(&member, search->path, "") ||
-		is_same_file(&member, search->path, "/" MEMBER_FOLDER))
-		return false;
-	/* A start that was refused leaves "member" behind, with RUSD_VERSION and no data. */
-	return datadir_classify(search->found, "", &facts) != DIR_EMPTY || !facts.member.has_version;
-}
-
-static bool
-is_plain_child(void *arg, int directory, const char *name)
-{
-	NearbySearch *search = arg;
-
-	(void) directory;
-	if (role_of_file(name) != ROLE_IGNORED &&
-		snprintf(search->found, PATH_MAX, "%s/%s", search->path, name) < PATH_MAX &&
-		is_other_data_directory(search))
-		return false;
-	search->found[0] = '\0';
-	return true;
-}
-
-bool
-datadir_find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
-{
-	NearbySearch search = {path, found};
-	char copy[PATH_MAX];
-
-	(void) snprintf(found, PATH_MAX, "%s", ignored);
-	if (found[0] != '\0' && is_other_data_directory(&search))
-		return true;
-	(void) snprintf(copy, sizeof(copy), "%s", path);
-	(void) snprintf(found, PATH_MAX, "%s", dirname(copy));
-	if (is_other_data_directory(&search))
-		return true;
-	/* This is another parent if the path is "." or a symbolic link. */
-	(void) snprintf(found, PATH_MAX, "%s/..", path);
-	if (is_other_data_directory(&search))
-		return true;
-	found[0] = '\0';
-	/* datadir_open() reports a directory that cannot be read. */
-	(void) fs_each(AT_FDCWD, path, is_plain_child, &search);
-	return found[0] != '\0';
-}
-
 /* ---- reading a member ---- */
 
 static Status
-stop_after_bootstrap(WalScanner *scanner, const WalBatchHeader *batch,
-					 const WalRecordHeader *record)
+stop_after_bootstrap(WalScanner *, const WalBatchHeader *, const WalRecordHeader *record)
 {
-	(void) scanner;
-	(void) batch;
 	return record->term > BOOTSTRAP_TERM ? RUSD_INVALID : RUSD_OK;
 }
 
-/* Is the WAL whole and intact, with entries, but only those that a bootstrap writes? */
-static bool
-has_only_bootstrap(FileOps *fs)
+/* Every other write of a client needs one of these before it, or changes nothing. */
+static Status
+stop_at_write(WalScanner *, const WalBatchHeader *, const WalRecordHeader *record)
 {
-	WalScanner scanner = {.fs = fs, .has_checkpoint = true, .on_entry = stop_after_bootstrap};
-	Status status = wal_scanner_read(&scanner, UINT64_MAX);
+	uint32_t kind = record->kind;
 
+	return kind == ENTRY_PUT || kind == ENTRY_TXN || kind == ENTRY_LEASE_GRANT ||
+				   kind == ENTRY_AUTH || kind == ENTRY_FOLLOW || kind == ENTRY_BUDGET
+			   ? RUSD_INVALID
+			   : RUSD_OK;
+}
+
+/* Is the WAL whole and intact, with entries, but only such that `on_entry` accepts? */
+static bool
+wal_has_only(const DirFacts *facts, typeof(stop_at_write) *on_entry)
+{
+	FileOps *fs = fs_os_open(facts->data->path);
+	WalScanner scanner = {.fs = fs, .has_checkpoint = true, .on_entry = on_entry};
+	ControlRecord control;
+	bool has_only;
+
+	if (fs == NULL)
+		return false;
+	has_only = wal_scanner_read(&scanner, UINT64_MAX) == RUSD_OK && scanner.follows &&
+			   control_read(fs, &control) == RUSD_OK && control.log_begin.index == 0 &&
+			   scanner.last_index >= control.root.applied_index &&
+			   scanner.last_term >= control.root.applied_term;
 	wal_scanner_close(&scanner);
-	return status == RUSD_OK && scanner.follows;
+	fs_os_close(fs);
+	return has_only;
 }
 
 /* A corrupt member counts as one with data, because its server may be able to repair it. */
 DirKind
 datadir_read_member(const DirFacts *facts)
 {
-	FileOps *fs = fs_os_open(facts->data->path);
-	ControlRecord control;
-	bool is_unelected;
-	int file;
+	char path[JOINED_BYTES];
 
-	if (fs == NULL)
+	(void) snprintf(path, sizeof(path), "%s/" CONTROL_FILE, facts->data->path);
+	if (faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) != 0 && errno != ENOENT)
 		return DIR_UNREADABLE;
-	file = fs->open(fs, CONTROL_FILE, O_RDONLY);
-	if (file >= 0)
-		fs->close(fs, file);
-	is_unelected = control_read(fs, &control) == RUSD_OK &&
-				   control.root.applied_term <= BOOTSTRAP_TERM && control.log_begin.index == 0 &&
-				   has_only_bootstrap(fs);
-	fs_os_close(fs);
-	if (file < 0 && file != -ENOENT)
-	{
-		errno = -file;
-		return DIR_UNREADABLE;
-	}
-	return is_unelected ? DIR_UNELECTED : DIR_MEMBER;
+	return wal_has_only(facts, stop_after_bootstrap) ? DIR_UNELECTED : DIR_MEMBER;
+}
+
+bool
+datadir_may_have_writes(DirFacts *facts)
+{
+	/* Other programs also use names like "control" and "archive". */
+	if (facts->kind == DIR_REMNANT || facts->kind == DIR_UNVERSIONED || facts->kind == DIR_POSTGRES)
+		return facts->data->has_version || facts->member.has_data_file ||
+			   has(&facts->member, WAL_STOP_NAME) || has(&facts->member, SNAPDB_FILE);
+	return facts->kind == DIR_MEMBER ? !wal_has_only(facts, stop_at_write)
+									 : facts->kind != DIR_EMPTY;
 }

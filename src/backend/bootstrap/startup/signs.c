@@ -11,6 +11,9 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <libgen.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
@@ -18,18 +21,116 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
+#include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/signs.h"
+#include "etcdformat/etcddir/etcddir.h"
 #include "replication/membership/force.h"
+#include "storage/wal/segment.h"
 
+#define JOINED_BYTES (PATH_MAX + NAME_MAX + 1)
 #define SIGNS_BYTES (START_PEERS_MAX * (CONFIG_URL_SIZE + 8))
 
 static uint64_t stored_digest; /* of the file's content; 0 if there is no file */
 
+typedef struct NearbySearch
+{
+	const char *path;
+	char *found;
+} NearbySearch;
+
+static bool
+is_same_file(const struct stat *file, const char *directory, const char *suffix)
+{
+	char path[JOINED_BYTES];
+	struct stat other;
+
+	(void) snprintf(path, sizeof(path), "%s%s", directory, suffix);
+	return stat(path, &other) == 0 && other.st_dev == file->st_dev && other.st_ino == file->st_ino;
+}
+
+/* Only asks, because taking a lock could keep a member from starting. */
+static bool
+is_unlocked(void *is_locked, int directory, const char *name)
+{
+	struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+	int file = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+
+	if (file < 0)
+		return true;
+	*(bool *) is_locked = fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	close(file);
+	return !*(bool *) is_locked;
+}
+
+/* Is search->found another, stopped store that was written to, or that cannot be read? */
+static bool
+is_other_data_directory(const NearbySearch *search)
+{
+	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	char path[JOINED_BYTES], wal[JOINED_BYTES];
+	bool is_running = false;
+	struct stat member;
+	DirFacts facts;
+
+	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER, search->found);
+	if (stat(path, &member) != 0 || !S_ISDIR(member.st_mode) ||
+		is_same_file(&member, search->path, "") ||
+		is_same_file(&member, search->path, "/" MEMBER_FOLDER))
+		return false;
+	/* rusd locks its pid file, and etcd its WAL segments. */
+	(void) snprintf(path, sizeof(path), "%s/" DATADIR_PID_FILE, search->found);
+	(void) snprintf(wal, sizeof(wal), "%s/" MEMBER_FOLDER "/" WAL_FOLDER, search->found);
+	if (is_unlocked(&is_running, AT_FDCWD, path))
+		(void) fs_each(AT_FDCWD, wal, is_unlocked, &is_running);
+	if (is_running)
+		return false;
+	if (datadir_classify(search->found, "", &facts) != DIR_ETCD)
+		return datadir_may_have_writes(&facts);
+	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER "/" SNAP_FOLDER, search->found);
+	return !etcddir_read(etcd, path, wal) || etcd->has_writes;
+}
+
+static bool
+is_plain_child(void *arg, int directory, const char *name)
+{
+	NearbySearch *search = arg;
+
+	if (!datadir_is_ignored(NULL, directory, name) &&
+		snprintf(search->found, PATH_MAX, "%s/%s", search->path, name) < PATH_MAX &&
+		is_other_data_directory(search))
+		return false;
+	search->found[0] = '\0';
+	return true;
+}
+
+/* Looks at `ignored`, and at the parent and the children of `path`, which need not exist. */
+static bool
+find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
+{
+	NearbySearch search = {path, found};
+	char copy[PATH_MAX];
+
+	(void) snprintf(found, PATH_MAX, "%s", ignored);
+	if (found[0] != '\0' && is_other_data_directory(&search))
+		return true;
+	(void) snprintf(copy, sizeof(copy), "%s", path);
+	(void) snprintf(found, PATH_MAX, "%s", dirname(copy));
+	if (is_other_data_directory(&search))
+		return true;
+	/* This is another parent if the path is "." or a symbolic link. */
+	(void) snprintf(found, PATH_MAX, "%s/..", path);
+	if (is_other_data_directory(&search))
+		return true;
+	found[0] = '\0';
+	/* datadir_open() reports a directory that cannot be read. */
+	(void) fs_each(AT_FDCWD, path, is_plain_child, &search);
+	return found[0] != '\0';
+}
+
 void
 signs_gather_local(StartFacts *facts, char nearby[PATH_MAX])
 {
-	facts->has_data_nearby =
-		datadir_find_nearby(config.data_dir, config_ignored_data_dir(), nearby);
+	facts->has_data_nearby = find_nearby(config.data_dir, config_ignored_data_dir(), nearby);
 	facts->expects_etcd =
 		config.take_over_etcd && !(config.allow_bootstrap && config_is_set("allow-bootstrap"));
 }

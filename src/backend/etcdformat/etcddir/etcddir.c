@@ -20,7 +20,11 @@
 #define MINOR_VERSION_MIN 4
 #define MINOR_VERSION_MAX 7
 /* In etcdserverpb.InternalRaftRequest. */
+#define FIELD_COMPACTION 7
 #define FIELD_ALARM 10
+#define FIELD_HEADER 100
+#define FIELD_AUTH_STATUS 1013
+#define FIELD_CLUSTER_MIN 1300
 
 #define etcddir_fail(directory, ...)                                                               \
 	false_because((directory)->message, sizeof((directory)->message), __VA_ARGS__)
@@ -305,16 +309,35 @@ read_entries(EtcdDirectory *directory, const EtcdLog *log, BoltFile *file)
 	return true;
 }
 
+/* Only v3 requests have a header.  Members and health checks also log some. */
+static bool
+is_v3_write(Bytes request)
+{
+	bool has_header = false;
+
+	for (RecordField field; record_next(&request, &field) == RUSD_OK;)
+		if (field.number == FIELD_HEADER)
+			has_header = true;
+		else if (field.number == FIELD_COMPACTION || field.number == FIELD_ALARM ||
+				 field.number == FIELD_AUTH_STATUS || field.number >= FIELD_CLUSTER_MIN)
+			return false;
+	return has_header;
+}
+
 static void
-find_v2_key(EtcdDirectory *directory, const EtcdLog *log, V2Keys *keys)
+find_writes(EtcdDirectory *directory, const EtcdLog *log, V2Keys *keys)
 {
 	const char *key;
 
 	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
 		if (log->entries[i].kind == ETCD_ENTRY_NORMAL)
+		{
 			v2_keys_apply(keys, log->entries[i].data);
+			directory->has_writes |= is_v3_write(log->entries[i].data);
+		}
 	if ((key = v2_keys_example(keys)) != NULL)
 		(void) snprintf(directory->v2_key, sizeof(directory->v2_key), "%s", key);
+	directory->has_writes |= key != NULL || directory->revision > 1 || log->state > 0;
 }
 
 /* Sets numbers[n] to field n of a protobuf message. */
@@ -392,7 +415,7 @@ read_wal(EtcdDirectory *directory, const char *wal, EtcdSnapshot *snapshot, uint
 	/* etcd names no member if it cannot tell which one differs. */
 	directory->has_alarm = good && (has_alarm_for(directory, &log, file, directory->member_id) ||
 									has_alarm_for(directory, &log, file, 0));
-	find_v2_key(directory, &log, &snapshot->v2_keys);
+	find_writes(directory, &log, &snapshot->v2_keys);
 	etcdlog_close(&log);
 	if (!good || wal_matches(directory, snapshot, file))
 		return good;

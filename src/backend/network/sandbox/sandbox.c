@@ -86,6 +86,7 @@ static const struct
 	{SANDBOX_READ, "seccomp", {LACKS(1, UINT32_MAX & ~SECCOMP_FILTER_FLAG_SPEC_ALLOW)}},
 	{SANDBOX_WRITE, "openat pwrite64 ftruncate fallocate fsync fdatasync sync_file_range", {ANY}},
 	{SANDBOX_WRITE, "umask mkdirat linkat symlinkat unlinkat renameat renameat2", {ANY}},
+	{SANDBOX_WRITE, "fcntl", {IS(1, F_OFD_GETLK)}},
 	{SANDBOX_WRITE, "ioctl", {IS(1, FS_IOC_GETFLAGS)}},
 	{SANDBOX_WRITE, "ioctl", {IS(1, FS_IOC_SETFLAGS)}},
 	{SANDBOX_WRITE, "ioctl", {IS(1, FS_IOC_FIEMAP)}},

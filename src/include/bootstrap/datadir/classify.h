@@ -57,10 +57,11 @@ typedef struct DirFacts
 extern DirKind datadir_classify(const char *path, const char *wal_dir, DirFacts *facts);
 /* Reads the WAL of a DIR_MEMBER, which may prove DIR_UNELECTED, or DIR_UNREADABLE with errno. */
 extern DirKind datadir_read_member(const DirFacts *facts);
+/* False only if there is no store, or a member whose WAL proves that no client has written. */
+extern bool datadir_may_have_writes(DirFacts *facts);
 
-/* Finds another data directory: `ignored`, or the parent or a child of `path`, which need not exist. */
-extern bool datadir_find_nearby(const char *path, const char *ignored, char found[PATH_MAX]);
-
+/* For fs_each(): is this never content, like "lost+found"? */
+extern bool datadir_is_ignored(void *arg, int directory, const char *name);
 /* Does rusd create a file of this name next to the data, other than "wal" and "snap"? */
 extern bool datadir_is_own(const char *name);
 /* Does a file of rusd's WAL have this name? */

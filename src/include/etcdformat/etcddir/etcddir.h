@@ -31,6 +31,7 @@ typedef struct EtcdDirectory
 	uint64_t data_bytes; /* all key versions in the database, and all WAL entries after `applied` */
 	char v2_key[128];    /* one key of the v2 API at the end of the Raft log, or "" */
 	bool has_alarm;      /* at the end of the Raft log, a CORRUPT alarm names this member or none */
+	bool has_writes;     /* a client has written, or a snapshot may hide that */
 	EtcdMembers members;
 	char message[512];
 } EtcdDirectory;

@@ -97,7 +97,7 @@ START_REASON(REMOVED, "removed", BLOCK, "Only this removed member has data", "th
 	"restore a backup or this member's directory (doc/disaster-recovery.md); to start an empty cluster, " SET_ASIDE_HERE)
 START_REASON(FORBIDDEN, "forbidden", REFUSE, "`--allow-bootstrap=false`, and nothing is to be restored", HAS_NO_DATA "and --allow-bootstrap=false forbids an empty cluster",
 	"check that its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all members are lost")
-START_REASON(NEARBY, "nearby", REFUSE, "There is a directory `member` in the parent or a child of the data directory, in `NAME.etcd` if a configuration file has `data-dir`, or in an ignored `--data-dir` if it has none",
+START_REASON(NEARBY, "nearby", REFUSE, "A stopped store that was written to, or cannot be read, is in the parent or a child of the data directory, in `NAME.etcd` if a configuration file has `data-dir`, or in an ignored `--data-dir` if it has none",
 	HAS_NO_DATA "but <detail> is a data directory too", USE_NEARBY OR_BOOTSTRAP)
 START_REASON(NEARBY_BEFORE_RESTORE, "nearby-before-restore", BLOCK, "The same, with `--restore-from-archive`",
 	HAS_NO_DATA "but <detail> is a data directory too, and may be ahead of the archive",

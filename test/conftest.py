@@ -28,7 +28,7 @@ from node import PATIENCE, TOP, Client, Node, alive, children_of, free_ports, mi
 
 pytest_plugins = ["tiers"]
 # Programs that tests run as clients.
-collect_ignore = ["clients/etcd3_script.py", "clients/survive_etcd3.py", "clients/survive_etcdctl.py", "kubernetes/writer.py"]
+collect_ignore = ["clients/etcd3_script.py", "clients/survive_etcd3.py", "clients/survive_etcdctl.py", "clients/matrix/python", "kubernetes/writer.py"]
 
 # Python 3.14's default.  Debian 13 warns at each extraction without it.
 if hasattr(tarfile, "data_filter"):

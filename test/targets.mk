@@ -82,7 +82,7 @@ $(call suite, check-released,  all,                    test/released)
 $(call suite, check-upgrade,   all $(LAST_PROGRAMS),   $(patsubst %,test/cluster/%.py,upgrade mixed skipping archive_levels))
 
 # ---- before a release, and after a change that touches them ----
-PARTS ?= mutations follower fresh-seeds compat clients pooled tsan clang libraries fuzz asan long-seeds long
+PARTS ?= mutations follower fresh-seeds compat clients matrix pooled tsan clang libraries fuzz asan long-seeds long
 check-extended:
 	+@$(call in_turn,$(PARTS:%=check-%))
 
@@ -118,6 +118,7 @@ simulators:
 
 # ---- by hand: they need the network, etcd, much time, or a machine of their own ----
 $(call suite, check-clients,          all client-programs,  $(MANUAL) -m clients)
+$(call checked_suite, check-matrix,   all matrix-programs,  $(MANUAL) test/clients/matrix -n$(CORES))
 $(call suite, check-control-plane,    all,                  $(MANUAL) test/clients/kubernetes.py test/clients/informer.py test/clients/relisting.py test/clients/bystanders.py::test_api_server -n0)
 $(call suite, check-telemetry,        all,                  $(MANUAL) test/clients/telemetry.py -n0)
 $(call suite, check-kubernetes,       $(BUILD)/static.tar $(LAST_PROGRAMS),  $(MANUAL) test/kubernetes/kubelet.py -n0 -v)

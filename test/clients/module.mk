@@ -28,3 +28,5 @@ $(CLIENTS)/patroni/bin/patroni: test/clients/patroni.txt .python-version
 
 client-programs: $(PATRONI) $(if $(GO),$(CLIENTS)/survive $(CLIENTS)/etcd) $(if $(NPM),$(CLIENTS)/npm/survive.js)
 .PHONY: client-programs
+
+include test/clients/matrix/matrix.mk

@@ -7,10 +7,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
+import actors
 import own_actors
 from node import check
 
-ACTORS = {actor.name: actor for actor in own_actors.ACTORS}
+ACTORS = {actor.name: actor for actor in actors.ACTORS + own_actors.ACTORS}
 
 
 def chosen(variable: str, names: Iterable[str]) -> list[str]:

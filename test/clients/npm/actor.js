@@ -29,8 +29,6 @@ function connect() {
   if (setting('CA')) {
     const read = name => fs.readFileSync(setting(name));
     options.credentials = { rootCertificate: read('CA'), certChain: read('CERT'), privateKey: read('KEY') };
-    // grpc-js would send an IP address as the server name, which Node.js rejects.
-    options.hosts = options.hosts.map(url => url.replace('127.0.0.1', 'localhost'));
   }
   return new Etcd3(options).namespace(setting('PREFIX'));
 }

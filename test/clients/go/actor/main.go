@@ -6,7 +6,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"flag"
 	"log"
@@ -14,7 +13,6 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -52,21 +50,11 @@ func repeat(run func(part string) error) func(string) {
 // behindProxy starts a grpc-proxy, and returns the configuration of its client.
 func behindProxy(config clientv3.Config) clientv3.Config {
 	address := "127.0.0.1:" + Setting("PORT")
-	proxy := exec.Command(Setting("ETCD"), "grpc-proxy", "start", "--listen-addr", address, "--endpoints", Setting("ENDPOINTS"),
-		"--cacert", Setting("CA"), "--cert", Setting("CERT"), "--key", Setting("KEY"))
+	proxy := exec.Command(Setting("ETCD"), "grpc-proxy", "start", "--listen-addr", address, "--endpoints", Setting("ENDPOINTS"))
 	proxy.Stderr = os.Stderr
 	go func() { log.Fatalln("grpc-proxy has ended:", proxy.Run()) }()
-	config.Endpoints, config.TLS = []string{address}, nil
+	config.Endpoints = []string{address}
 	return config
-}
-
-func put(kv clientv3.KV, key, value string) {
-	_, err := Call(func(ctx context.Context) (any, error) { return kv.Put(ctx, Prefix+key, value, clientv3.WithPrevKV()) })
-	if err != nil {
-		Say("failed", key, err)
-	} else {
-		Say("done", key)
-	}
 }
 
 func main() {
@@ -84,15 +72,13 @@ func main() {
 	if slices.Contains(flag.Args(), "leasing") {
 		writer = newCache()
 	}
-	for commands := bufio.NewReader(os.Stdin); ; {
-		line, err := commands.ReadString('\n')
-		if err != nil {
-			return
-		}
-		switch words := strings.Fields(line); words[0] {
+	for words := range Commands {
+		switch words[0] {
 		case "put":
 			written.Store(words[1], nil)
-			go put(writer, words[1], words[2])
+			go Put(words[1], func(ctx context.Context) (any, error) {
+				return writer.Put(ctx, Prefix+words[1], words[2], clientv3.WithPrevKV())
+			})
 		case "release":
 			close(released)
 		}

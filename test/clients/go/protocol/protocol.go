@@ -1,9 +1,10 @@
-// Package protocol has what the Go actors share: their settings and output (matrix/README).
+// Package protocol has what the Go actors share: their settings, input and output (matrix/README).
 //
 // test/clients/go/protocol/protocol.go
 package protocol
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"maps"
@@ -49,6 +50,12 @@ func Config() clientv3.Config {
 	return config
 }
 
+// Commands yields the words of each line of standard input.
+func Commands(yield func([]string) bool) {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan() && yield(strings.Fields(lines.Text())); {
+	}
+}
+
 func Say(words ...any) {
 	fmt.Println(strings.Join(strings.Fields(fmt.Sprintln(words...)), " "))
 }
@@ -78,5 +85,14 @@ func Retry[T any](part string, call func(context.Context) (T, error)) T {
 		}
 		Say("retry", part, err)
 		time.Sleep(Pause)
+	}
+}
+
+// Put makes the call for a put command, and reports its result.
+func Put(key string, call func(context.Context) (any, error)) {
+	if _, err := Call(call); err != nil {
+		Say("failed", key, err)
+	} else {
+		Say("done", key)
 	}
 }

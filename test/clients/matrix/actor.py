@@ -42,5 +42,10 @@ class Actor:
     def prefix(self) -> str:
         return "/%s/" % self.name
 
+    @property
+    def has_user(self) -> bool:
+        """If not, it gets a cluster without authentication."""
+        return self.has_password or self.has_tls
+
     def is_installed(self) -> bool:
         return shutil.which(self.argv[0]) is not None and os.path.exists(self.needs or "/")

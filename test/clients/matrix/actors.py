@@ -29,10 +29,14 @@ def go(name: str, column: str, *arguments: str, **fields) -> Actor:
 ACTORS = [
     go("go", "Go", "watch", "lease", "mutex", "election", "rwmutex", "barrier", locks=("mutex", "election", "rwmutex", "barrier")),
     go("go-naming", "Go", "naming", views=("naming",), lease=False, puts=False, encode=endpoint),
-    go("go-leasing", "Go", "leasing", views=("leasing",), lease=False, writes_data=True),
-    # The proxy refuses to use a certificate that has a common name.
-    go("grpc-proxy", "grpc-proxy", "-proxy", "watch", "lease", "mutex", locks=("mutex",), has_tls=False),
+    # Its puts are not counted, because the package always writes twice to a key that it has not cached.
+    go("go-leasing", "Go", "leasing", views=("leasing",), lease=False, puts=False, writes_data=True),
+    # The proxy refuses a certificate that has a common name.  It renews leases without a token, so they work only without users.
+    go("grpc-proxy", "grpc-proxy", "-proxy", "watch", "lease", "mutex", locks=("mutex",), has_password=False, has_tls=False),
+    go("grpc-proxy-user", "grpc-proxy", "-proxy", "watch", lease=False, has_tls=False),
     Actor("npm", "npm etcd3", ("node", NPM), needs=NPM, locks=("lock", "election")),
+    # Its watches resume without a new login, so a recovery ends them for that reason before any other.
+    Actor("npm-anonymous", "npm etcd3", ("node", NPM), needs=NPM, locks=("lock", "election"), has_password=False, has_tls=False),
     Actor("jetcd", "jetcd", ("java", *CHEAP_JVM, "-cp", f"{JAVA}:{JAVA}/jars/*", "Actor"), needs=JAVA + "/Actor.class",
           locks=("lock", "election")),
     Actor("rust", "Rust", (BUILT + "/matrix/rust",), locks=("lock", "election")),

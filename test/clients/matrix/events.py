@@ -210,7 +210,7 @@ def same_password(stage):
         stage.call("Auth/UserChangePassword", name=player.name, password=PASSWORD)
 
 
-@event("Permission revoked and granted")
+@event("Permission revoked and granted", concerns=lambda actor: actor.has_user)
 def regrant(stage):
     stage.boot()
     stage.attach_as_users()
@@ -219,14 +219,14 @@ def regrant(stage):
         stage.grant(actor)
 
 
-@event("Deleted user")
+@event("Deleted user", concerns=lambda actor: actor.has_user)
 def deleted_user(stage):
     stage.boot()
     stage.attach_as_users()
     withdraw(stage, lambda player: stage.call("Auth/UserDelete", name=player.name))
 
 
-@event("`auth enable`")
+@event("`auth enable`", concerns=lambda actor: actor.has_user)
 def auth_enable(stage):
     """The procedure of doc/security.md: beforehand a password if the library accepts one, or else a certificate.  The rest is restarted afterwards."""
     def restart_with_password(player: Player) -> None:

@@ -25,9 +25,12 @@ def play(event: Event, server: Server, actors: list[Actor]) -> dict[str, Cell]:
     for actor in actors:
         if not actor.is_installed():
             missing(actor.name)
-    with Stage(server, actors) as stage:
-        event.play(stage)
-        return judge(stage)
+    cells = {}
+    for has_user in {actor.has_user for actor in actors}:
+        with Stage(server, [actor for actor in actors if actor.has_user == has_user]) as stage:
+            event.play(stage)
+            cells |= judge(stage)
+    return cells
 
 
 def assert_acceptable(event: Event, ours: dict[str, Cell], etcds: dict[str, Cell]) -> None:

@@ -173,8 +173,9 @@ class Stage:
             player.mark = len(player.lines)
 
     def attach_as_users(self) -> None:
-        self.enable_auth()
-        self.attach(lambda player: self.launch(player, password=player.actor.has_password, tls=not player.actor.has_password))
+        if self.actors[0].has_user:
+            self.enable_auth()
+        self.attach(lambda player: self.launch(player, password=player.actor.has_password, tls=player.actor.has_tls and not player.actor.has_password))
 
     def write(self, player: Player, name: str, value: str) -> None:
         """Changes what its views must show.  An actor that writes its own data may be unable to."""

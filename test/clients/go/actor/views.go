@@ -81,7 +81,7 @@ func newCache() clientv3.KV {
 func readCache(part string) {
 	cache := newCache()
 	var shown map[string]string
-	for range time.Tick(Pause / 4) {
+	for range time.Tick(Pause) {
 		view := map[string]string{}
 		for key := range written.Range {
 			name, isData := strings.CutPrefix(key.(string), "data/")

@@ -40,4 +40,6 @@ ACTORS = [
     Actor("jetcd", "jetcd", ("java", *CHEAP_JVM, "-cp", f"{JAVA}:{JAVA}/jars/*", "Actor"), needs=JAVA + "/Actor.class",
           locks=("lock", "election")),
     Actor("rust", "Rust", (BUILT + "/matrix/rust",), locks=("lock", "election")),
+    # The API server has no flag for a password, and does not keep its leases alive.
+    Actor("watchcache", "Kubernetes", (BUILT + "/matrix/watchcache",), views=("informer",), lease=False, has_password=False, encode=pod),
 ]

@@ -5,8 +5,12 @@ test/lib/skips.py
 from __future__ import annotations
 
 import re
+import shutil
+import signal
 import time
 
+from cluster import Cluster
+from content import told
 from node import Node, wait_until
 
 EPOCH_S = 1735689600            # 2025-01-01
@@ -24,3 +28,14 @@ def last_skip(node: Node) -> tuple[int, int]:
     before, after = map(int, wait_until(logged, "the revision skips")[-1])
     assert before < after and clock_revision() - 86400 * 10**5 < after <= clock_revision(), (before, after)
     return before, after
+
+
+def restore_all(ctl: str, cluster: Cluster, snapshot: str) -> None:
+    """Kills all members, and starts them from the snapshot.  The cluster keeps its ID."""
+    for member in cluster.members.values():
+        member.stop(signal.SIGKILL)
+        shutil.rmtree(member.data)
+        argv = member.argv()
+        told(ctl, "snapshot", "restore", snapshot, *("%s=%s" % (flag, argv[argv.index(flag) + 1]) for flag in
+                                                     ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
+    cluster.start()

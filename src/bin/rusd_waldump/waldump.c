@@ -247,8 +247,8 @@ json_skip(const EntryBody *body)
 {
 	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
 
-	printf(",\"reason\":\"%s\",\"revision\":%" PRId64, skip_reason_name(entry->reason),
-		   entry->revision);
+	printf(",\"reason\":\"%s\",\"revision\":%" PRId64 ",\"distance\":%" PRIu32,
+		   skip_reason_name(entry->reason), entry->revision, entry->distance);
 }
 
 static void

@@ -19,6 +19,7 @@
 #include "replication/membership/force.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/declared.h"
+#include "storage/store/skip.h"
 
 /* Both commands wait for elections, so the usual --command-timeout is too short. */
 #define WAIT_NS (60 * NS_PER_S)
@@ -270,6 +271,7 @@ run_force_new_cluster(int argc, char **argv)
 	member_dir = data_facts(force_data_dir)->data->path;
 	path = ctl_printf("%s/" FORCE_FILE, member_dir);
 	(void) interrupt_fd();
+	puts("If writes may be lost, " SKIP_NOTICE ".");
 	file = create_request(member_dir, CONTROL_FILE, path);
 	server = data_find_server(force_data_dir);
 	if (server > 0 && kill(server, SIGHUP) == 0)

@@ -293,9 +293,8 @@ snapshot_peek(const char *path, SkipRecord *skip)
 		peek.file.pager = &pager;
 		revision = schema_newest_revision(&peek.file);
 		if (bolt_find(&peek.file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value) ==
-				RUSD_OK &&
-			value.length == sizeof(*skip))
-			memcpy(skip, value.data, sizeof(*skip));
+			RUSD_OK)
+			(void) skip_decode(value, skip);
 		free(peek.has_block);
 		bolt_close(&peek.file);
 	}

@@ -203,12 +203,49 @@ a_skip_keeps_the_history(void **state)
 	fixture_destroy(fixture);
 }
 
+/* [store-18] */
+static void
+a_distance_sets_only_the_revision(void **state)
+{
+	static const struct
+	{
+		int64_t clock;
+		uint32_t distance;
+		int64_t floor, epoch;
+	} steps[] = {{5000, 100, 101, 5000},
+				 {4000, 100, 201, 1000005000}, /* the clock is behind the epoch */
+				 {6000, 0, 6000, 2000005000},  /* but not behind the revision */
+				 {3000000000, 0, 3000000000, 3000000000},
+				 {4000000000, UINT32_MAX, 7294967295, 4000000000}};
+	Fixture *fixture = fixture_create(1000, -1);
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(steps); i++)
+	{
+		EntrySkip entry = {steps[i].clock, SKIP_FORCED, steps[i].distance};
+
+		assert_int_equal(fixture_entry(fixture, ENTRY_SKIP, &entry, sizeof(entry)).revision,
+						 steps[i].floor);
+		(void) store_publish(fixture->store);
+		atomic_store(&fixture->shm->root->skip_epoch, 0);
+		fixture_restart(fixture);
+		assert_int_equal(skip_floor(fixture->shm), steps[i].floor);
+		assert_int_equal(skip_epoch(fixture->shm), steps[i].epoch);
+		assert_int_equal(fixture->store->auth.revision, steps[i].epoch);
+		/* The previous release reads only the short record. */
+		assert_int_equal(skip_encode(&fixture->store->skip).length,
+						 steps[i].floor == steps[i].epoch ? 16 : 24);
+	}
+	fixture_destroy(fixture);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_never_falls),
 		cmocka_unit_test(a_skip_keeps_the_history),
+		cmocka_unit_test(a_distance_sets_only_the_revision),
 		cmocka_unit_test(others_learn_it_with_the_next_root),
 		cmocka_unit_test(times_go_with_their_revisions),
 		cmocka_unit_test(history_entries_set_the_identity),

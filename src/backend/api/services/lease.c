@@ -252,7 +252,7 @@ typedef struct Renewal
 	int64_t id;
 	uint64_t begun_ns;
 	/*
-	 * The store's revision and raft's term, as they were before the renewal.  Both are for the
+	 * The store's revision and the shown term, as they were before the renewal.  Both are for the
 	 * header of the answer.
 	 */
 	int64_t revision;
@@ -279,7 +279,7 @@ keepalive_encode(KeepAlive *stream, const Renewal *renewal)
 	uint8_t *at = stream->answer;
 	ControlState control = *rpc_control(stream->small.call->rpc);
 
-	control.term = renewal->term;
+	control.shown_term = renewal->term;
 	at += header_encode(&control, renewal->revision, at);
 	at = put_varint_field(at, 2, (uint64_t) renewal->id);
 	at = put_varint_field(at, 3, (uint64_t) renewal->ttl);
@@ -357,7 +357,7 @@ keepalive_renew(RpcCall *call, int64_t id)
 	*renewal = (Renewal){.id = id,
 						 .begun_ns = call->rpc->now_ns,
 						 .revision = root.revision,
-						 .term = rpc_control(call->rpc)->term,
+						 .term = rpc_control(call->rpc)->shown_term,
 						 .status = RUSD_AGAIN};
 	if (ask_beside(call, &renewal->asked, QUESTION_KEEP_ALIVE, (uint64_t) id) != RUSD_OK)
 		return RUSD_AGAIN;

@@ -579,7 +579,7 @@ maintenance_status(RpcCall *call)
 	response.leader = leader == RUSD_OK ? control->leader_id : 0;
 	/* The applied index may be ahead of the commit index that raft has published (MAINT-11). */
 	response.raftindex = Max(control->commit_index, root->applied_index);
-	response.raftterm = control->term;
+	response.raftterm = control->shown_term;
 	response.raftappliedindex = root->applied_index;
 	response.islearner = control->is_learner != 0;
 	response.dbsizequota = config_quota_told();

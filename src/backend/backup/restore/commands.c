@@ -39,6 +39,7 @@
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
 #include "storage/pagecache/page.h"
+#include "storage/store/skip.h"
 #include "storage/store/store.h"
 #include "storage/wal/segment.h"
 
@@ -265,7 +266,7 @@ restore_snap_db(const char *member, const BoltFile *source)
 }
 
 static void
-report_restored(const char *path, const ControlRecord *control)
+report_restored(const char *path, const ControlRecord *control, bool skips)
 {
 	uint64_t bytes = control->root.pages_used * PAGE_BYTES;
 
@@ -275,6 +276,8 @@ report_restored(const char *path, const ControlRecord *control)
 	log_info("restored the data", LOG_TEXT("path", path), LOG_TEXT("data-dir", config.data_dir),
 			 LOG_ID("cluster-id", control->cluster_id), LOG_ID("member-id", control->member_id),
 			 LOG_INTEGER("revision", control->root.revision), LOG_UNSIGNED("size-bytes", bytes));
+	if (skips && (control->root.alarms & ROOT_FOLLOWS) == 0)
+		log_info("at the first start, " SKIP_NOTICE);
 	if ((control->root.alarms & (ROOT_ALARM_NOSPACE | ROOT_ALARM_CORRUPT)) != 0)
 		log_warn("the restored data has an active alarm: see rusdctl alarm list",
 				 LOG_TEXT("list-command", RUSDCTL_ONLINE " alarm list --endpoints=ENDPOINT"));
@@ -315,7 +318,7 @@ restore(const char *path, RestorePlan *plan)
 		   (config.snap_db_interval == 0 || restore_snap_db(member, plan->file)) &&
 		   waldir_place(member, config.wal_dir);
 	if (good)
-		report_restored(path, &control);
+		report_restored(path, &control, plan->skips);
 	/* What was not there before goes again if it is empty. */
 	if (restore_end_process(folder, directory, good) && !good && !had_member &&
 		rmdir(member) == 0 && !was_there)

@@ -564,10 +564,8 @@ restore_watch_floor(Restore *restore)
 
 	if (status != RUSD_OK)
 		return status == RUSD_NOT_FOUND ? RUSD_OK : status;
-	if (value.length == sizeof(record))
-		memcpy(&record, value.data, sizeof(record));
-	if (value.length != sizeof(record) || record.floor < 0 || record.due_above < 0 ||
-		record.floor > store_root(restore->store)->revision || record.due_above == INT64_MAX)
+	if (!skip_decode(value, &record) || record.floor > store_root(restore->store)->revision ||
+		record.due_above == INT64_MAX)
 		return restore_fail(restore, RUSD_DAMAGED, "the record of the revision skip is corrupt");
 	return store_import_skip(restore->store, record);
 }

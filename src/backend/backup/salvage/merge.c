@@ -416,7 +416,7 @@ static uint32_t
 check_tables(MergeState *merger)
 {
 	bool follows = (root_of(merger->merge->base)->alarms & ROOT_FOLLOWS) != 0;
-	bool has_skipped = merger->revision > SKIP_WITHOUT_CLOCK;
+	bool has_skipped = merger->revision > REVISION_SKIP_MIN;
 	uint32_t lost = 0;
 
 	for (uint32_t i = 0; i < lengthof(tables); i++)

@@ -325,6 +325,8 @@ describe_skip(Line *line, const EntryBody *body)
 	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
 
 	line_add(line, " %s revision=%" PRId64, skip_reason_name(entry->reason), entry->revision);
+	if (entry->distance != 0)
+		line_add(line, " distance=%" PRIu32, entry->distance);
 }
 
 /* ---- point ---- */

@@ -52,6 +52,14 @@ check_auth(const void *item, size_t remaining)
 			   : 0;
 }
 
+static uint64_t
+check_end(const void *item, size_t remaining)
+{
+	const EntryFollowEnd *end = item;
+
+	return remaining == sizeof(*end) && end->floor > 0 && end->epoch > 0 ? remaining : 0;
+}
+
 static const struct
 {
 	const char *name;
@@ -63,7 +71,7 @@ static const struct
 	[FOLLOW_COMPACT] = {"compact", NULL},
 	[FOLLOW_FORGET] = {"forget", NULL},
 	[FOLLOW_USERS] = {"users", .check = check_auth},
-	[FOLLOW_END] = {"end", NULL},
+	[FOLLOW_END] = {"end", .check = check_end},
 	[FOLLOW_PRUNE] = {"prune", NULL},
 };
 

@@ -42,6 +42,7 @@
 #include "replication/membership/olddata.h"
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
+#include "storage/store/skip.h"
 #include "storage/store/store.h"
 #include "storage/wal/state.h"
 
@@ -339,7 +340,11 @@ force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t mes
 
 	/* Some single members always have the flag, which then changes nothing. */
 	if (!is_stale && found->configuration.member_count + found->change_count > 1)
+	{
 		compare_with_archive(shm, archived_end);
+		log_info("if writes may be lost, " SKIP_NOTICE,
+				 LOG_TEXT("revision-skip", config.revision_skip));
+	}
 	status =
 		node_force_single(shm, my_fs, &clock_os, is_stale ? FORCE_BY_STALE_FLAG : FORCE_BY_FLAG,
 						  &removed, message, message_size);

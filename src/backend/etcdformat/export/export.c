@@ -500,8 +500,7 @@ list_skip(const ListBuilder *lists)
 
 	if (status != RUSD_OK || (record.floor == 0 && record.due_above == 0))
 		return status;
-	return add_copy(lists, SCHEMA_META, SCHEMA_META_SKIP,
-					(Bytes){(const uint8_t *) &record, sizeof(record)});
+	return add_copy(lists, SCHEMA_META, SCHEMA_META_SKIP, skip_encode(&record));
 }
 
 static Status

@@ -16,6 +16,7 @@
 #include "consensus_int.h"
 #include "etcdformat/ids/ids.h"
 #include "replication/history/fence.h"
+#include "storage/store/skip.h"
 
 /* ==== health ==== */
 
@@ -276,6 +277,8 @@ tell_control(Consensus *c)
 					  !c->own.requests[OWN_VERSION].is_open && !root_auth_delays_serving(c) &&
 					  !fence_delays_serving(shm, c->now_ns, &tell->fence_deadline_ns);
 	control.ready = tell->is_ready;
+	/* Patroni refuses a lower term.  Read after `is_ready`, which implies that the skip is applied. */
+	control.shown_term = control.term + (skip_has_epochs(shm) ? (uint64_t) skip_epoch(shm) : 0);
 	if (tell->progress_term == control.term && tell->progress_configuration == configuration->index)
 	{
 		control.responsive = tell->responsive;

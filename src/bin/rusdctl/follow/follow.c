@@ -884,6 +884,7 @@ run_follow(int argc, char **argv)
 		ctl_fail(EXIT_BAD_ARGS, "--stop-command requires --switch and a running old cluster");
 	if (options.is_lost)
 	{
+		puts("At the promotion, " SKIP_NOTICE ".");
 		target.deadline = client_now() + ctl.command_timeout;
 		target_promote();
 		printf("The new cluster is serving from revision %" PRId64 ".\n", target.revision);

@@ -11,6 +11,7 @@
 
 #include "../ctl.h"
 #include "base/format/follow.h"
+#include "storage/store/skip.h"
 
 /* The users and roles that the new cluster has. */
 typedef struct CopiedUsers
@@ -32,6 +33,8 @@ typedef struct Source
 	/* The verified history had this auth revision at the store revision `seen_auth_at`. */
 	uint64_t seen_auth_revision;
 	int64_t seen_auth_at;
+	/* As of the last source_save().  A skip changes the auth revision, which always causes one. */
+	SkipRecord skip;
 	bool has_exact_progress; /* an older etcd may notify of progress before the events */
 } Source;
 

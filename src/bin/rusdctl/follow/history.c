@@ -21,7 +21,6 @@
 #include "etcdformat/bolt/record.h"
 #include "etcdformat/bolt/schema.h"
 #include "follow.h"
-#include "storage/store/skip.h"
 
 /* ==== the summary of a snapshot ==== */
 
@@ -49,7 +48,6 @@ typedef struct Summary
 	int64_t compacted;
 	uint64_t auth_revision;
 	bool has_auth;
-	SkipRecord skip;
 	Fingerprints versions; /* in the order of revisions */
 	Fingerprints users;    /* each user, role, grant and permission */
 } Summary;
@@ -184,12 +182,6 @@ summarize_settings(Summary *summary, BoltFile *file)
 	Status status = bolt_find(file, schema_bucket_names[SCHEMA_AUTH], SCHEMA_AUTH_ENABLED, &value);
 
 	summary->has_auth = status == RUSD_OK && value.length == 1 && value.data[0] == 1;
-	if (status == RUSD_OK || status == RUSD_NOT_FOUND)
-		status = bolt_find(file, schema_bucket_names[SCHEMA_META], SCHEMA_META_SKIP, &value);
-	if (status == RUSD_OK && value.length != sizeof(summary->skip))
-		return RUSD_DAMAGED;
-	if (status == RUSD_OK)
-		memcpy(&summary->skip, value.data, sizeof(summary->skip));
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 
@@ -318,7 +310,7 @@ compare_snapshots(const char *path, CopiedUsers users)
 
 		old = summarize(path);
 		/* A skip raises the auth revision, but its users are no newer for that. */
-		has_skipped = users.revision > 1 && (uint64_t) old.skip.floor > users.revision;
+		has_skipped = users.revision > 1 && (uint64_t) source.skip.epoch > users.revision;
 		if (old.compacted <= new.revision)
 			complete_revision = compare_keys(&old, &new);
 		if (has_skipped && users.is_enabled && !old.has_auth)
@@ -355,7 +347,7 @@ must_compare_users(CopiedUsers users, const Etcdserverpb__AuthStatusResponse *ol
 		return false;
 	/* Newer users are copied again as a whole, unless a skip may be what makes them look newer. */
 	if (old->authrevision != users.revision)
-		return old->authrevision > SKIP_WITHOUT_CLOCK;
+		return old->authrevision > REVISION_SKIP_MIN;
 	/* A history that has a later change of keys also has the users that were seen before it. */
 	return source.seen_auth_revision != users.revision || source.seen_auth_at >= revision;
 }

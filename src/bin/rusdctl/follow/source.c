@@ -13,6 +13,7 @@
 #include <poll.h>
 
 #include "../advise.h"
+#include "../snapshotstream.h"
 #include "follow.h"
 
 /* A zero byte is the lowest key.  As a range end, it means an open range. */
@@ -297,6 +298,8 @@ source_save(const char *path)
 	/* The read makes the snapshot current, and renews an expired token. */
 	if (source_read() && snapshot_fetch(source.client, path, target.deadline, &why) != 0)
 		source_drop(why);
+	else if (source.client != NULL)
+		(void) snapshot_peek(path, &source.skip);
 	return source.client != NULL;
 }
 

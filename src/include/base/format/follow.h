@@ -13,8 +13,8 @@
  *	  FORGET	no items: removes users and roles, in batches.  A protected standby refuses it
  *	  USERS		EntryAuth and its strings: changes that recreate the source's users and roles.
  *				`number` is 0, except in the last such entry: there it is their revision
- *	  END		no items: the cluster serves clients from now on.  A `number` makes it skip, as in
- *				EntrySkip.  The backend sets it if `source` is 0
+ *	  END		an optional EntryFollowEnd, which the backend adds: the cluster starts to serve.  A
+ *				`number` makes it skip, as in EntrySkip.  The backend sets it if `source` is 0
  *
  * rusdctl encodes these entries, and a backend checks them.
  *
@@ -65,10 +65,15 @@ typedef struct EntryFollow
 	 * FOLLOW_AUTH_ENABLED in the result.
 	 */
 	uint32_t enabled;
-	uint32_t reserved;
+	uint32_t distance; /* in END with a `number`: as in EntrySkip */
 } EntryFollow;
 
 StaticAssert(sizeof(EntryFollow) == 32, "disk format");
+
+typedef struct EntryFollowEnd
+{
+	int64_t floor, epoch; /* without a `number`: those of the source's SkipRecord */
+} EntryFollowEnd;
 
 /* A version of a key, with its revision in the source cluster. */
 typedef struct EntryVersion

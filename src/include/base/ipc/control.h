@@ -16,7 +16,8 @@ typedef struct ControlState
 	uint64_t cluster_id;
 	uint64_t member_id;
 	uint64_t term;
-	uint64_t leader_id; /* 0: not known */
+	uint64_t shown_term; /* for clients: with the store's epoch, so that no recovery lowers it */
+	uint64_t leader_id;  /* 0: not known */
 	/* 1: this member has voted in an undecided election, and is connected to a majority. */
 	uint64_t is_electing;
 	/* 1: this member knows a leader, but has long failed to apply what that one has applied. */

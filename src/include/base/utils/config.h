@@ -29,6 +29,7 @@ typedef struct Config
 
 /* The lowest --shared-buffers that is allowed, apart from 0. */
 #define SHARED_BUFFERS_LEAST (8 * 1024 * 1024)
+#define REVISION_SKIP_MIN 1000000 /* watches tell a skip from a future revision by its size */
 
 extern Config config;
 
@@ -49,6 +50,8 @@ extern int64_t config_quota_told(void);
  * false if --auto-compaction-retention does not fit the mode (BOOT-61, BOOT-63).
  */
 extern bool config_auto_compaction(const Config *of, uint64_t *period_ns, uint64_t *revisions);
+/* The N of --revision-skip, 0 for "clock", or -1 if the value is invalid. */
+extern int64_t config_revision_skip(const Config *of);
 /* Is --initial-cluster-state=auto? */
 extern bool config_is_auto(void);
 /* Is the log archived (--archive-command, --archive-dir)? */

@@ -8,20 +8,34 @@
 #define STORE_SKIP_H
 
 #include "base/port/clock.h"
-#include "base/utils/log.h"
+#include "base/utils/config.h"
 #include "storage/store/store.h"
 
-/* Added to the highest known revision if the clock is not above it. */
-#define SKIP_WITHOUT_CLOCK INT64_C(1000000000)
+/* What the commands say before a recovery.  Only the server knows its flag. */
+#define SKIP_NOTICE                                                                                \
+	"the revision will skip ahead to 13 digits, or by N if rusd runs with --revision-skip=N, "     \
+	"which clients with 32-bit revisions need"
 
 /* The record "skip" of the system tree.  Backups have it too, because a replay depends on it. */
 typedef struct SkipRecord
 {
 	int64_t floor;     /* the watch floor: the revision after the last skip, or 0 */
 	int64_t due_above; /* the highest revision known to a restore that has yet to skip, or 0 */
+	int64_t epoch;     /* the clock at the last skip, even with --revision-skip=N: [store-18] */
 } SkipRecord;
 
-StaticAssert(sizeof(SkipRecord) == 16, "disk format");
+StaticAssert(sizeof(SkipRecord) == 24, "disk format");
+
+/* The epoch is left out if it equals the floor, as it does below LEVEL_EPOCH. */
+static inline Bytes
+skip_encode(const SkipRecord *record)
+{
+	return (Bytes){(const uint8_t *) record,
+				   record->epoch != record->floor ? sizeof(*record) : offsetof(SkipRecord, epoch)};
+}
+
+/* Returns false if the record is malformed. */
+extern bool skip_decode(Bytes stored, SkipRecord *record);
 
 /*
  * Units of 10 us since 2025-01-01 allow 100,000 writes per second on average.  They stay below 10^14
@@ -39,38 +53,6 @@ skip_clock(const ClockOps *clock)
 	return (int64_t) ((now_ns - SKIP_EPOCH_NS) / SKIP_UNIT_NS);
 }
 
-/*
- * This is not the maximum of both candidates: soon after a skip, two restores of one snapshot would
- * then get the same number.
- */
-static inline int64_t
-skip_target(int64_t clock, int64_t highest)
-{
-	if (clock > highest)
-		return clock;
-	/* Later writes need revisions too. */
-	return highest < INT64_MAX - 2 * SKIP_WITHOUT_CLOCK ? highest + SKIP_WITHOUT_CLOCK : highest;
-}
-
-static inline void
-skip_warn_if_behind(int64_t clock, int64_t highest)
-{
-	if (clock <= highest)
-		log_warn("the clock is behind the revision, which therefore skips only 10^9: another "
-				 "recovery from the same data may repeat revisions, so check the system time",
-				 LOG_INTEGER("clock-revision", clock), LOG_INTEGER("revision", highest));
-}
-
-/* The revision for a skip that begins now. */
-static inline int64_t
-skip_propose(const ClockOps *clock, int64_t highest)
-{
-	int64_t now = skip_clock(clock);
-
-	skip_warn_if_behind(now, highest);
-	return skip_target(now, highest);
-}
-
 /* The SkipRecord that the applier has reached.  It is valid once ShmRoot.level is. */
 static inline int64_t
 skip_floor(const Shm *shm)
@@ -83,6 +65,23 @@ skip_due_above(const Shm *shm)
 {
 	return atomic_load_explicit(&shm->root->skip_due_above, memory_order_relaxed);
 }
+
+static inline int64_t
+skip_epoch(const Shm *shm)
+{
+	return atomic_load_explicit(&shm->root->skip_epoch, memory_order_relaxed);
+}
+
+static inline bool
+skip_has_epochs(const Shm *shm)
+{
+	return atomic_load_explicit(&shm->root->level, memory_order_acquire) >= LEVEL_EPOCH;
+}
+
+/* The revision for a skip that begins now, by this member's --revision-skip. */
+extern int64_t skip_propose(const ClockOps *clock, int64_t highest);
+/* The same as an entry for the running cluster, without its reason. */
+extern EntrySkip skip_prepare(const Shm *shm, const ClockOps *clock);
 
 /* After store_check_revision(): returns RUSD_COMPACTED if this history has skipped the revision. */
 extern Status skip_check_read(const Snapshot *snapshot, int64_t revision);

@@ -475,7 +475,7 @@ import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 
 /* ---- switchover ---- */
 
-/* Sets result->value to the number of the entry, which is 0 unless it skips. */
+/* Sets result->value to 0 unless the entry skips or passes on a floor. */
 static Status
 finish_migration(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
@@ -498,8 +498,8 @@ finish_migration(Store *store, const EntryFollow *follow, ApplyResult *result)
 	if (status == RUSD_OK && bumped > store->state.revision)
 		status = store_import_compaction(store, bumped);
 	if (status == RUSD_OK)
-		status = skip_promote(store, (int64_t) follow->number);
-	result->value = follow->number;
+		status = skip_promote(store, follow);
+	result->value = follow->count > 0 ? (uint64_t) store->skip.floor : follow->number;
 	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
 	if (!store_repeats(store))
 		log_info("this cluster has replaced the old cluster, and serves clients from now on",

@@ -5,8 +5,9 @@ test/clients/relisting.py
 from __future__ import annotations
 
 import json
-import shutil
+import os
 import signal
+import subprocess
 
 import pytest
 
@@ -17,7 +18,8 @@ from controlplane import CONFIGMAPS, ControlPlane, build, is_possible
 from informers import Informer
 from node import Failure, check, missing, wait_until
 from patroni_hosts import options  # noqa: F401
-from skips import last_skip
+from skips import last_skip, restore_all
+from upgrades import LAST, finish_upgrade, raised, released, restart
 
 pytestmark = pytest.mark.manual
 
@@ -84,12 +86,7 @@ def test_true_state(server, ctl, directory, recovery):
                     survivor.flags.append("--force-new-cluster")
                     cluster.start([survivor])
                 else:
-                    for member in members:
-                        shutil.rmtree(member.data)
-                        argv = member.argv()
-                        told(ctl, "snapshot", "restore", saved, *("%s=%s" % (flag, argv[argv.index(flag) + 1]) for flag in
-                                                                  ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
-                    cluster.start()
+                    restore_all(ctl, cluster, saved)
                 cache.reaches(kept | create(plane, {"new-1", "new-2"}))
                 check(cache.lists > 1 and plane.server.poll() is None, "the informer has listed again, and nothing was restarted")
             finally:
@@ -127,3 +124,45 @@ def test_patroni(options):  # noqa: F811
         finally:
             for machine in machines:
                 machine.die()
+
+
+@pytest.mark.clients
+def test_patroni_through_an_upgrade(options):  # noqa: F811
+    """The previous release has restored the cluster.  It is upgraded, rolled back, upgraded for good, and restored."""
+    old = released(LAST)
+    with Cluster(old, 3) as cluster:
+        cluster.start()
+        members = list(cluster.members.values())
+        first = members[0]
+        saved = cluster.directory + "/saved.db"
+        told(options.ctl, "--endpoints", first.endpoint, "snapshot", "save", saved)
+        restore_all(released(LAST, "rusdctl"), cluster, saved)
+        floor = last_skip(first)[1]
+        python = options.patroni.removesuffix("patroni") + "python"
+        argv = [python, os.path.join(os.path.dirname(__file__), "patroni_dcs.py"), *(member.endpoint for member in members)]
+        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as patroni:
+            terms, cluster_id = [], first.told_status().header.cluster_id
+
+            def ask_each():
+                """Patroni rightly passes over a member that has yet to learn of an election."""
+                cluster.wait_leader()
+                for member in members:
+                    print(member.endpoint, file=patroni.stdin, flush=True)
+                    header = json.loads(patroni.stdout.readline() or "{}")
+                    found = int(header.get("cluster_id", 0)), int(header.get("member_id", 0))
+                    check(found == (cluster_id, member.told_status().header.member_id), "Patroni refuses %s: %s after %s" % (member.name, header, terms))
+                    terms.append(int(header["raft_term"]))
+                    check(terms == sorted(terms), "the term falls: %s" % terms)
+
+            ask_each()
+            for program in options.server, old, options.server:
+                for member in members:
+                    restart(cluster, member, program)
+                    ask_each()
+            check(terms[-1] < 100, "the term is raised while a rollback is possible: %s" % terms)
+            finish_upgrade(options.ctl, first)
+            wait_until(lambda: all(raised(member) and member.told_status().raftTerm > floor for member in members), "the term is raised")
+            ask_each()
+            restore_all(options.ctl, cluster, saved)
+            ask_each()
+            check(terms[-1] > last_skip(first)[1] > floor, "the terms: %s" % terms)

@@ -201,6 +201,8 @@ def write_everywhere(world: World) -> list[Ack]:
         number, history, was_ok = world.next_number(), machine.history(), machine.is_ok()
         revision = machine.put(b"w/%d" % number, value_of(number))
         if revision:
+            if "revision-skip" in world.setup and revision >= 2**31:
+                raise Violation("wide-revision", "%s issues revision %d despite --revision-skip" % (machine.name, revision))
             history = history if history == machine.history() else None
             world.acknowledged[number] = Write(machine, history, revision, machine.token if "jwt" in world.setup else None)
             machine.first_ack_at = machine.first_ack_at or time.monotonic()

@@ -348,9 +348,14 @@ def generate_for_archive(chooser: random.Random, has_rclone: bool) -> Plan:
 
 def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan:
     chooser = random.Random(seed)
+    # It has its own generator, so that it changes no step of a seed.
+    distance = {"revision-skip": "1000000"} if random.Random("revision-skip %d" % seed).random() < 0.25 else {}
     if is_archive_seed(seed):
-        return generate_for_archive(chooser, has_rclone)
+        plan = generate_for_archive(chooser, has_rclone)
+        return Plan(plan.setup | distance, plan.steps)
     setup = choose_setup(chooser, has_etcd, has_old)
+    if setup.get("from") != "old":
+        setup |= distance
     if seed % 2 and "from" not in setup:            # not a draw, which would change the seed's steps
         setup["strict-security"] = "yes"
     if seed % 10 == 6 and setup["members"] == "3" and "from" not in setup:

@@ -33,9 +33,10 @@ def check_resumes(world: World, machine: Machine, revision: int, lost: Write) ->
     # Without an archive that knows more, the guarantee needs a correct clock.
     if world.has_wrong_clock:
         return
-    if revision <= lost.revision:
+    may_repeat = world.may_repeat(lost.revision, revision)
+    if revision <= lost.revision and not may_repeat:
         raise Violation("repeated", "%s issues revision %d, although the client has seen %d" % (machine.name, revision, lost.revision))
-    if resume_watch(machine, lost.revision + 1) == "events":
+    if not may_repeat and resume_watch(machine, lost.revision + 1) == "events":
         raise Violation("stale-watch", "%s resumes a watch after the lost revision %d" % (machine.name, lost.revision))
     read = {"key": encoded(b"w/")}
     if lost.token and machine.request("/v3/kv/range", read, lost.token)[0] == 200 and machine.request("/v3/kv/range", read)[0] == 400:

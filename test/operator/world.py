@@ -121,6 +121,11 @@ class World:
         for machine in self.machines.values():
             self.configure(machine)
 
+    def may_repeat(self, seen: int, revision: int) -> bool:
+        """A skip by a distance does not pass a lost history that has skipped as often."""
+        distance = int(self.setup.get("revision-skip", 0))
+        return distance > 0 and 0 < revision // distance <= seen // distance
+
     def configure(self, machine: Machine) -> None:
         timeout, is_production = ELECTION_TIMEOUT_MS * self.options.slowdown, machine in self.production
         names = [machine.name] if not is_production else sorted({*self.intended, machine.name})
@@ -133,6 +138,8 @@ class World:
         self.install_certificate(machine, "good")
         if "jwt" in self.setup:
             machine.settings["auth-token"] = "jwt,sign-method=HS256,ttl=1h,priv-key=" + self.jwt_key
+        if "revision-skip" in self.setup:
+            machine.settings["revision-skip"] = self.setup["revision-skip"]
         if not is_production:
             return
         if "members-file" in self.setup:

@@ -57,6 +57,13 @@ def test_refused(example, node, client, ctl):
     assert not client.range(KEY).kvs
 
 
+@pytest.mark.inject
+def test_lost_response(example, node, client):
+    node.inject("response-lost=error")
+    assert verdict(example, node.endpoint).startswith("applied, but the response is lost: ")
+    assert [kv.version for kv in client.range(KEY).kvs] == [1]
+
+
 def test_no_quorum(example, program):
     with Cluster(program, 2, election_ms=ELECTION_MS) as cluster:
         cluster.start()

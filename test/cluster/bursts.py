@@ -2,15 +2,20 @@
 
 test/cluster/bursts.py
 """
+import json
 import signal
 import struct
+import subprocess
+import urllib.error
+import urllib.request
 
 import pytest
 
 from cluster import STEADY_MS, Cluster
-from frames import SETTINGS, Frames, frame
+from frames import DATA, SETTINGS, Frames, frame
 from inflight import TIMEOUT, all_succeed
-from node import Client, noise, standing_still, wait_until
+from node import PATIENCE, Client, error_of, noise, standing_still, wait_until
+from running import Running
 
 pytestmark = pytest.mark.slow
 
@@ -20,6 +25,8 @@ SMALL = ["--backend-memory=64MiB", "--shared-buffers=64MiB", "--wal-buffers=8MiB
 TINY = ["--backend-memory=8MiB", "--max-request-bytes=100000", "--election-timeout=%d" % (6 * STEADY_MS)]
 PUTS = 2500
 SORT_BY_MOD = 3
+ALREADY_EXISTS = "\x016"    # the value of grpc-status in HPACK: its length, and the digit
+LOST = "rusd: the write was applied, but its response is lost: read the current state instead of repeating it"
 
 
 @pytest.mark.parametrize("count, flags", [(1, []), (3, ["--max-dedicated-backends=0"])], ids=["dedicated", "pooled-follower"])
@@ -85,14 +92,53 @@ def test_writes_return_values(node, client, size):
         assert (large.value, written.mod_revision) == (value, response.header.revision)
 
 
+class Stalled(Frames):
+    """Accepts only `window` bytes of a response."""
+
+    def __init__(self, port, window):
+        super().__init__(port)
+        initial_window_size = 4
+        self.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", initial_window_size, window)))
+
+    def take(self, kind, flags, stream, payload):
+        if kind != DATA:
+            super().take(kind, flags, stream, payload)
+
+
 def test_shutdown_ends_an_applied_write_before_its_connection(node, client):
-    """Clients report a closed connection as UNAVAILABLE, which invites a retry [rpc-34]."""
-    initial_window_size, cancel = 4, 8
-    with Frames(int(node.endpoint.rpartition(":")[2])) as stalled:
-        stalled.socket.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", initial_window_size, 0)))
-        put = stalled.open("KV/Put", client.message("PutRequest", key=b"key"), more=False)
-        wait_until(lambda: client.range(b"key").count, "the put is applied")
+    """Clients would retry after a closed connection, and some after a reset [rpc-34]."""
+    port = int(node.endpoint.rpartition(":")[2])
+    with Stalled(port, 0) as before_message, Stalled(port, 7) as within_message:
+        puts = {stalled: stalled.open("KV/Put", client.message("PutRequest", key=b"key"), more=False) for stalled in (before_message, within_message)}
+        wait_until(lambda: [kv.version for kv in client.range(b"key").kvs] == [2], "the puts are applied")
         node.send(signal.SIGTERM)
-        stalled.read(lambda: put in stalled.ends, "the put ends")
-        assert stalled.ends[put] == "reset %d" % cancel
+        for stalled, put in puts.items():
+            stalled.read(lambda stalled=stalled, put=put: put in stalled.ends, "the put ends")
+            assert ALREADY_EXISTS in stalled.ends[put]
     assert node.wait() == -signal.SIGTERM
+
+
+@pytest.mark.inject
+def test_lost_response(node, client, ctl):
+    """Each interface reports it, and rusdctl repeats only what is safe to repeat."""
+    def rusdctl(*words):
+        return subprocess.run([ctl, "--endpoints", node.endpoint, "--command-timeout=%ds" % PATIENCE, *words], capture_output=True, text=True, check=False)
+
+    node.inject("response-lost=error")
+    assert error_of(client.put, b"key", b"") == ("ALREADY_EXISTS", LOST)
+    with pytest.raises(urllib.error.HTTPError) as failure:
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open("http://%s/v3/kv/put" % node.endpoint, b'{"key": "a2V5"}', PATIENCE)
+    with failure.value as response:
+        body = json.load(response)
+        assert (response.code, body["code"], body["message"]) == (409, 6, LOST)
+    assert rusdctl("put", "key", "").stderr == "Error: rpc error: code = AlreadyExists desc = %s\n" % LOST
+    assert client.range(b"key").kvs[0].version == 3
+    with Running(ctl, [node.endpoint], "make-mirror", node.endpoint, "--prefix=key", "--dest-prefix=copy") as mirror:
+        wait_until(lambda: client.range(b"copy").count, "the key is copied")
+        error_of(client.put, b"key", b"next")
+        wait_until(lambda: client.range(b"copy").kvs[0].value == b"next", "the mirror continues: %s" % mirror.complaints)
+    assert client.range(b"copy").kvs[0].version == 2
+    with Running(ctl, [node.endpoint], "lease", "grant", "600") as grant:
+        wait_until(lambda: len(client.call("Lease/LeaseLeases", client.message("LeaseLeasesRequest")).leases) > 1, "the grant is repeated")
+        node.inject("")
+        assert grant.ended() == 0

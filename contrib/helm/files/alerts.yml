@@ -215,7 +215,7 @@ groups:
       - alert: RusdWritesFail
         expr: >-
           sum by (job, instance) (rate(grpc_server_handled_total{grpc_service="etcdserverpb.KV", grpc_method!="Range",
-          grpc_code=~"ResourceExhausted|Unavailable|DeadlineExceeded|DataLoss|Internal|Unknown"}[5m])) > 5
+          grpc_code=~"ResourceExhausted|Unavailable|DeadlineExceeded|DataLoss|Internal|Unknown|AlreadyExists"}[5m])) > 5
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -150,6 +150,7 @@ grpc_deliver(void *asker, const Answer *answer)
 {
 	NetCall *net = asker;
 
+	net->is_applied = ((const RpcCall *) net->user)->is_applied;
 	switch (answer->kind)
 	{
 		case ANSWER_BYTES:

@@ -295,7 +295,7 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	}
 	response = ctl_try(cluster.failover.client, &txn_method, &request.base, &why);
 	*error = why.text;
-	/* Unknown may be a dropped proposal, or an applied write whose response was lost. */
+	/* Unknown may be a dropped proposal. */
 	if (response == NULL && (why.is_transient || why.code == GRPC_UNKNOWN))
 	{
 		failover_drop(&cluster.failover, &why);

@@ -140,7 +140,7 @@ RUSD_STATUS(DATA_CORRUPT, GRPC_DATA_LOSS, "rusd: the data file is corrupt, and w
 RUSD_STATUS(STANDBY_PROTECTED, GRPC_UNAUTHENTICATED, "rusd: this standby has data of a cluster with authentication: use a current rusdctl, as a user with the root role")
 /* Not UNAVAILABLE, after which etcd's client repeats a snapshot without end. */
 RUSD_STATUS(SNAPSHOT_UNCONFIRMED, GRPC_FAILED_PRECONDITION, "rusd: this member could not confirm in time that it has all acknowledged writes: use another member, or stop this one and accept what it has with `rusdctl snapshot save --data-dir DIR NEW_FILE`")
-/* Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not UNKNOWN. */
-RUSD_STATUS(RESPONSE_LOST, GRPC_UNKNOWN, "rusd: the write was applied, but its response is lost: read the current state instead of repeating it")
+/* npm's etcd3 retries CANCELLED, UNKNOWN, INTERNAL and others, but no client retries this code. */
+RUSD_STATUS(RESPONSE_LOST, GRPC_ALREADY_EXISTS, "rusd: the write was applied, but its response is lost: read the current state instead of repeating it")
 /* Follows the cancellation, which python-etcd3 and older releases of Patroni ignore. */
 RUSD_STATUS(WATCH_DENIED, GRPC_UNAVAILABLE, "rusd: this watch stream was closed because a watch has lost its permission: resume the other watches after the last revision received")

@@ -216,10 +216,11 @@ class Attack:
         bob.close()
 
     def old_tokens(self) -> None:
-        """Tokens from before a change: the password was set again, even to the same one; the user was deleted and made anew; authentication
+        """Tokens from before a change: the password was changed, and changed back; the user was deleted and made anew; authentication
         was off."""
         def end_password() -> None:
-            self.change("UserChangePassword", "UserChangePassword", name="ann", password=self.password("ann"))
+            for password in (self.password("ann")[:-1], self.password("ann")):
+                self.change("UserChangePassword", "UserChangePassword", name="ann", password=password)
 
         def end_user() -> None:
             self.change("UserDelete", "UserDelete", name="ann")

@@ -345,12 +345,53 @@ def test_empty_password(program, ctl, authority):
         with contextlib.closing(Client(node.endpoint, tls=node.tls)) as client:
             auth(client, "UserAdd", name="stored", hashedPassword=base64.b64encode(EMPTY_HASH).decode())
             assert error_of(lambda: auth(client, "UserChangePassword", name="root")) == ("INVALID_ARGUMENT", "rusd: the new password is empty, and could never log in")
+            auth(client, "UserAdd", name="none", options={"no_password": True})
+            revision = auth(client, "AuthStatus").authRevision
+            for user in ("stored", "added", "none"):
+                auth(client, "UserChangePassword", name=user)
+                assert error_of(auth, client, "UserChangePassword", name=user, hashedPassword="aGFzaA==")[0] == "INVALID_ARGUMENT"
+            assert auth(client, "AuthStatus").authRevision == revision
             for user in ("stored", "added"):
                 assert "authentication failed" in error_of(client.log_in, user, "")[1]
                 assert run(user, "user", "get", user).returncode == 0
                 auth(client, "UserChangePassword", name=user, password="set")
                 assert run(user, "--user=%s:set" % user, "user", "get", user).returncode == 0
             client.log_in("root", PASSWORD)
+
+
+@pytest.mark.parametrize("tokens", ["simple", "jwt"])
+def test_same_password(program, tmp_path, tokens):
+    """It ends no token or watch, even after a change of --bcrypt-cost, and only an administrator gets it compared."""
+    (tmp_path / "key").write_text("k" * 64)
+    longest = "p" * 72
+    with Node(program, FLAGS + ["--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=%s/key" % tmp_path] * (tokens == "jwt"), SET) as node:
+        with connect(node) as root:
+            root.log_in("root", PASSWORD)
+            auth(root, "UserAdd", name="ann", password=longest)
+            auth(root, "RoleAdd", name="reader")
+            auth(root, "RoleGrantPermission", name="reader", perm={"key": b"key"})
+            auth(root, "UserGrantRole", user="ann", role="reader")
+        node.stop()
+        node.flags = [flag.replace("cost=4", "cost=5") for flag in node.flags]
+        node.start()
+        with connect(node) as root, connect(node) as ann:
+            root.log_in("root", PASSWORD)
+            ann.log_in("ann", longest)
+            send, responses = ann.duplex("Watch/Watch")
+            send(ann.message("WatchRequest", create_request={"key": b"key"}))
+            assert next(responses).created
+            revision = auth(root, "AuthStatus").authRevision
+            for password in (longest, "wrong", ""):
+                assert error_of(auth, ann, "UserChangePassword", name="ann", password=password)[0] == "PERMISSION_DENIED"
+            assert "exceeds 72 bytes" in error_of(auth, root, "UserChangePassword", name="ann", password=longest + "p")[1]
+            for name, password in (("ann", longest), ("root", PASSWORD)):
+                assert auth(root, "UserChangePassword", name=name, password=password).header.revision == 1
+            assert auth(root, "AuthStatus").authRevision == revision
+            root.put(b"key", b"")
+            assert next(responses).events and ann.range(b"key").count == 1
+            auth(root, "UserChangePassword", name="ann", password=longest[:-1])
+            assert error_of(next, responses)[0] == "UNAVAILABLE" and error_of(ann.range, b"key")[0] == "UNAUTHENTICATED"
+            send(None)
 
 
 def test_stray_space(program):

@@ -233,6 +233,12 @@ class Users(Talk):
         drawn = self.interval("\0")
         return {**self.granted.setdefault(drawn["key"], drawn), "permType": self.pick("READ", "WRITE", "READWRITE", "READWRITE")}
 
+    @staticmethod
+    def as_change(step: Message) -> list[Message]:
+        """In rusd, setting the same password is no change (D44), so another one comes first."""
+        detour = step["call"] == "Auth/UserChangePassword"
+        return [call(step["call"], name=step["send"]["name"], password="q"), step] if detour else [step]
+
     def acts(self) -> Acts:
         """A role gets fewer than 12 permissions, for equal ones are sorted in any order (D48)."""
         user, role, lease = self.pick("u", "u", "v", "v", "root", "nobody"), self.pick("r", "r", "s", "s", "root", "none"), self.pick(*LEASES)
@@ -242,7 +248,7 @@ class Users(Talk):
                    call("Auth/RoleRevokePermission", role=role, **self.interval("\0"))]
         looks = [call("Auth/UserGet", name=user), call("Auth/RoleGet", role=role), call("Auth/UserList"), call("Auth/RoleList"), call("Auth/AuthStatus")]
         leases = [call("Lease/LeaseTimeToLive", ID=lease, keys=True) | OLDER, call("Lease/LeaseRevoke", ID=lease), call("Lease/LeaseGrant", ID=lease, TTL=TTL)]
-        return [(30, self.write()), (25, [call("KV/Range", **self.sorted_range())]), (22, [self.pick(*changes)]), (10, [self.pick(*looks)]),
+        return [(30, self.write()), (25, [call("KV/Range", **self.sorted_range())]), (22, self.as_change(self.pick(*changes))), (10, [self.pick(*looks)]),
                 (8, [self.pick(*leases)]), (5, self.greet())]
 
 

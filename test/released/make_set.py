@@ -96,7 +96,8 @@ def users(client: Client) -> None:
     for user in ("ann", "root"):
         client.log_in(user, secret_of(user))
         client.call("KV/Put", m("PutRequest", key=b"leased/of " + user.encode(), lease=1))
-    change("UserChangePassword", name="ann", password=secret_of("ann"))         # enters the restriction log
+    for owner in ("nobody", "ann"):
+        change("UserChangePassword", name="ann", password=secret_of(owner))     # enters the restriction log
     # A terabyte for the prefix "k/", and a million writes a second for ann.
     optional(client, "BudgetSet", b"\x12\x02k/\x18\x80\x80\x80\x80\x80\x20")
     optional(client, "BudgetSet", b"\x0a\x03ann\x20\xc0\x84\x3d")

@@ -214,7 +214,7 @@ unknown_names_take_as_long(void **state)
 
 	(void) state;
 	hashed_with[0] = '\0';
-	assert_int_equal(password_check("p", 4, no_hash), RUSD_AUTH_FAILED);
+	assert_int_equal(password_check("p", 4, no_hash, false), RUSD_AUTH_FAILED);
 	assert_string_equal(hashed_with, "$2b$04$");
 }
 

@@ -516,7 +516,7 @@ static const Case cases[] = {
 	{.method = METHOD_USER_GRANT_ROLE, "user=user role=role"},
 	{.method = METHOD_USER_GET, "name=user"},
 	{.method = METHOD_USER_REVOKE_ROLE, "name=user role=role"},
-	{.method = METHOD_USER_CHANGE_PASSWORD, "name=bob", .code = GRPC_INVALID_ARGUMENT},
+	{.method = METHOD_USER_CHANGE_PASSWORD, "name=bob"},
 	{.method = METHOD_AUTHENTICATE, "name=user", .code = GRPC_UNKNOWN},
 	{.method = METHOD_USER_DELETE, "name=user"},
 	{.method = METHOD_ROLE_DELETE, "role=role", HEAVY},

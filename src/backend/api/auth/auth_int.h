@@ -19,7 +19,7 @@ extern Status password_hash(const char *secret, int cost, const char *salt,
  * Returns RUSD_AUTH_FAILED if the password is wrong.  The call always takes as long as making a
  * hash.
  */
-extern Status password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES]);
+extern Status password_check(const char *secret, int cost, const char *hash, bool matches_empty);
 
 /* Returns how many backends may hash at the same time: half of the cores, but at least one. */
 extern uint32_t turns_most(void);

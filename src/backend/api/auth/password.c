@@ -101,14 +101,14 @@ password_are_equal(const char *left, const char *right, size_t length)
 }
 
 Status
-password_check(const char *secret, int cost, const char hash[PASSWORD_HASH_BYTES])
+password_check(const char *secret, int cost, const char *hash, bool matches_empty)
 {
 	char setting[CRYPT_GENSALT_OUTPUT_SIZE], made[PASSWORD_HASH_BYTES];
 	Status status = RUSD_INVALID;
 
 	/* [auth-8] */
-	if (*secret != '\0' && strnlen(hash, PASSWORD_HASH_BYTES) == PASSWORD_HASH_BYTES - 1 &&
-		memcmp(hash, "$2", 2) == 0)
+	if ((*secret != '\0' || matches_empty) &&
+		strnlen(hash, PASSWORD_HASH_BYTES) == PASSWORD_HASH_BYTES - 1 && memcmp(hash, "$2", 2) == 0)
 	{
 		memcpy(setting, hash, PASSWORD_HASH_BYTES);
 		setting[MINOR] = PREFIX[MINOR];
@@ -476,8 +476,9 @@ hash(void *arg)
 	Hasher *hasher = arg;
 	HashJob *job = hasher->job;
 
-	job->status = job->check ? password_check(job->secret, hasher->cost, job->hash)
-							 : password_hash(job->secret, hasher->cost, NULL, job->hash);
+	job->status = job->check
+					  ? password_check(job->secret, hasher->cost, job->hash, job->matches_empty)
+					  : password_hash(job->secret, hasher->cost, NULL, job->hash);
 	turn_end(hasher->shm, hasher->slot);
 	atomic_store_explicit(&hasher->finished, true, memory_order_release);
 	hasher->wake(hasher->arg);

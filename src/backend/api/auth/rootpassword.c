@@ -187,7 +187,7 @@ root_password_compare_file(const char hash[PASSWORD_HASH_BYTES])
 	read_password_file(&text, config.root_password_file);
 	if (text.error == NULL)
 		text.error = parse_text(&text);
-	if (text.error == NULL && password_check(text.bytes, password_cost(), hash) != RUSD_OK)
+	if (text.error == NULL && password_check(text.bytes, password_cost(), hash, false) != RUSD_OK)
 		text.error = "the passwords differ";
 	explicit_bzero(text.bytes, sizeof(text.bytes));
 	return text.error;

@@ -39,6 +39,7 @@ typedef struct HashJob
 	 * makes a new hash, with --bcrypt-cost.
 	 */
 	bool check;
+	bool matches_empty; /* with `check`: an empty password matches its hash.  Never for a login. */
 	/*
 	 * If `check` is set, this is the hash to compare with.  If it is not a valid hash, every
 	 * password is wrong, but the comparison takes the same time.

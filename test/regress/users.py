@@ -6,6 +6,7 @@ test/regress/users.py
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import pty
 import select
@@ -16,7 +17,7 @@ import termios
 
 import pytest
 
-from node import PATIENCE, Client, Node, check, error_of, wait_until
+from node import PATIENCE, Client, Node, check, children_of, error_of, standing_still, wait_until
 from running import Running
 
 pytestmark = [pytest.mark.quick, pytest.mark.pooled]
@@ -167,9 +168,9 @@ class Guarded:
                       ["role", "grant-permission", "keys", "readwrite", "", "--prefix"], ["auth", "enable"]):
             self.run(*words)
 
-    def run(self, *words: str) -> str:
+    def run(self, *words: str, typed: str = "a") -> str:
         done = subprocess.run([self.ctl, "--endpoints", self.node.endpoint, "--user", "root:r", *words],
-                              capture_output=True, text=True, timeout=2 * PATIENCE, check=False, input="a\n")
+                              capture_output=True, text=True, timeout=2 * PATIENCE, check=False, input=typed + "\n")
         check(done.returncode == 0, "%s: %s" % (words, done.stderr))
         return done.stdout
 
@@ -179,9 +180,17 @@ class Guarded:
         command.say("a")
         return command
 
-    def forget_tokens(self) -> None:
-        """All that ann has: the server drops them with the old password, though it is the new one too."""
-        self.run("user", "passwd", "ann", "--interactive=false")
+    def renewals(self) -> float:
+        return self.node.metrics().get("etcd_debugging_lease_renewed_total", 0)
+
+    def set_password(self, password: str) -> None:
+        self.run("user", "passwd", "ann", "--interactive=false", typed=password)
+
+    def forget_tokens(self, command: Running) -> None:
+        """Changes ann's password and changes it back, while the command cannot log in."""
+        with standing_still(command.process.pid, *children_of(command.process.pid)):
+            self.set_password("other")
+            self.set_password("a")
 
 
 @pytest.fixture(params=[pytest.param("server", id="rusd"), pytest.param("etcd", marks=[pytest.mark.manual, pytest.mark.clients])])
@@ -195,7 +204,7 @@ def test_watch_goes_on(place: Guarded) -> None:
     with place.by_ann("watch", "-i") as watch:
         watch.say("watch a")
         wait_until(lambda: place.run("put", "a", "first") and "first" in watch.lines, "the watch has begun")
-        place.forget_tokens()
+        place.forget_tokens(watch)
         watch.say("watch b")
         wait_until(lambda: place.run("put", "b", "second") and "second" in watch.lines, "the new watch: %s" % watch.complaints)
         place.run("put", "a", "third")
@@ -206,8 +215,8 @@ def test_watch_goes_on(place: Guarded) -> None:
 def test_lock_is_released(place: Guarded) -> None:
     """Lease and key go, by a request that the server refuses at first."""
     with place.by_ann("lock", "l", "--ttl=%d" % PATIENCE) as lock:
-        wait_until(lambda: lock.lines, "it has the lock: %s" % lock.complaints)
-        place.forget_tokens()
+        wait_until(lambda: lock.lines and place.renewals(), "it has the lock: %s" % lock.complaints)
+        place.forget_tokens(lock)
         lock.process.send_signal(signal.SIGINT)
         check((lock.ended(), lock.complaints) == (0, []), "%s" % lock.complaints)
         check(place.run("get", "l/", "--prefix") == "" and place.run("lease", "list") == "found 0 leases\n", "nothing is left behind")
@@ -219,7 +228,7 @@ def test_lease_is_renewed(place: Guarded) -> None:
     with place.by_ann("lease", "keep-alive", lease) as renewal:
         for count in (1, 2, 3):
             wait_until(lambda c=count: len(renewal.lines) >= c, "it is renewed: %s" % renewal.complaints)
-            place.forget_tokens()
+            place.forget_tokens(renewal)
         check(renewal.process.poll() is None and set(renewal.lines) == {"lease %s keepalived with TTL(12)" % lease}, "%s" % renewal.lines)
 
 
@@ -230,7 +239,34 @@ def test_mirror_goes_on(place: Guarded) -> None:
         for value in ("first", "second", "third"):
             place.run("put", "from/a", value)
             wait_until(lambda v=value: place.run("get", "to/a", "--print-value-only") == v + "\n", "%s is copied: %s" % (value, mirror.complaints))
-            place.forget_tokens()
+            place.forget_tokens(mirror)
+
+
+def test_refused_password_ends_commands(ctl: str, server: str, tmp_path) -> None:
+    """They would otherwise try it for ever [ctl-22].  A program keeps its lock for as long as the lease lasts."""
+    with Node(server, ["--bcrypt-cost=4"]) as node, contextlib.ExitStack() as stack:
+        place = Guarded(node, ctl)
+
+        def start(*words: str) -> Running:
+            return stack.enter_context(Running(ctl, [node.endpoint] * 2, "--user", "ann:a", *words))
+
+        lease = place.run("lease", "grant", "600").split()[1]
+        os.mkfifo(tmp_path / "input")
+        holder = start("lock", "l", "--ttl=600", "--", "cat", str(tmp_path / "input"))
+        program_input = stack.enter_context(open(tmp_path / "input", "r+b", buffering=0))
+        program_input.write(b"locked\n")
+        printing = [start("watch", "from/", "--prefix", "--rev=1"), start("elect", "e", "me"), start("elect", "-l", "e"), start("lease", "keep-alive", lease)]
+        mirror = start("make-mirror", node.endpoint, "--prefix=from/", "--dest-prefix=to/", "--dest-user=root:r", "--rev=2")
+        place.run("put", "from/a", "first")
+        wait_until(lambda: all(command.lines for command in (holder, *printing)) and place.run("get", "to/a"), "all commands work")
+        # Unlike the others, the observer has not shown that its watch exists.
+        wait_until(lambda: node.metrics()["etcd_debugging_mvcc_watcher_total"] == 3 and place.renewals() >= 3, "all streams are open")
+        place.set_password("other")
+        for command in (*printing, mirror):
+            assert command.ended() != 0 and any("authentication failed" in line for line in command.complaints), command.complaints
+        assert "to resume" in mirror.complaints[0]
+        program_input.write(b"finished\n")
+        holder.printed("finished")
 
 
 def test_empty_password(place: Guarded, request) -> None:

@@ -11,11 +11,11 @@
 
 #include <poll.h>
 #include <stdarg.h>
-#include <time.h>
 #include <unistd.h>
 
-/* How long to wait, in ns, before all endpoints are tried again. */
-#define ROUND_NS 25000000
+/* The range of the pause before a retry. */
+#define PAUSE_MIN_NS (25 * NS_PER_MS)
+#define PAUSE_MAX_NS (2 * NS_PER_S)
 /* Calls per round trip of ctl_try_all().  Each takes about 2 kB of the server's memory. */
 #define BATCH_CALLS 512
 /* For RpcMethod.is_serial: the last call of a batch must not time out behind the others. */
@@ -24,10 +24,29 @@
 /* The connection of ctl_attempt(). */
 static Failover shared = {.is_impatient = true};
 
+/*
+ * [ctl-22] Exponential backoff with jitter, by a factor that delays the end of a short outage little.
+ * Only a while without retries resets it, so that an endpoint that fails right after each success
+ * causes no busy loop.  A `deadline` other than 0 keeps half of its time for further attempts.
+ */
+static void
+back_off(int64_t deadline)
+{
+	static thread_local int64_t pause, ended;
+	int64_t now = client_now(), wait;
+
+	pause = now - ended > PAUSE_MAX_NS ? 0 : Min(Max(pause, PAUSE_MIN_NS) * 5 / 4, PAUSE_MAX_NS);
+	wait = pause - now % (pause / 4 + 1);
+	if (deadline != 0)
+		wait = Min(wait, (deadline - now) / 2);
+	(void) poll(NULL, 0, (int) (Max(wait, PAUSE_MIN_NS) / NS_PER_MS));
+	ended = client_now();
+}
+
 void
 ctl_pause(void)
 {
-	(void) nanosleep(&(struct timespec){.tv_nsec = ROUND_NS}, NULL);
+	back_off(0);
 }
 
 static void *
@@ -316,11 +335,11 @@ failover_connect(Failover *f, int64_t deadline)
 		{
 			f->failures = 0;
 			f->rounds++;
-			if (!f->error.is_transient || client_now() + ROUND_NS >= deadline)
+			if (!f->error.is_transient || client_now() + PAUSE_MIN_NS >= deadline)
 				return NULL;
 		}
 		if (f->failures == 0 && f->rounds > 0)
-			ctl_pause();
+			back_off(deadline);
 		f->client = ctl_open_as(f->access != NULL ? f->access : &ctl.access,
 								f->endpoints[f->current], dial_timeout(f, deadline), &why);
 		if (f->client == NULL)
@@ -330,6 +349,13 @@ failover_connect(Failover *f, int64_t deadline)
 	if (f->wants_whole_history)
 		client_want_whole_history(f->client);
 	return f->client;
+}
+
+bool
+failover_is_locked_out(const Failover *f)
+{
+	return !f->error.is_transient &&
+		   (f->error.status == RUSD_AUTH_FAILED || f->error.status == RUSD_NO_PASSWORD_USER);
 }
 
 /* The copy outlives `f`. */

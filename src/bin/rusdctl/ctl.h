@@ -350,6 +350,8 @@ typedef struct Failover
  * permanently or after the deadline.  With a deadline of 0, it returns after each failed round.
  */
 extern Client *failover_connect(Failover *f, int64_t deadline);
+/* After failover_connect() has failed: was the password refused, with no endpoint left to wait for? */
+extern bool failover_is_locked_out(const Failover *f);
 /* Closes the connection, which has no open calls, and moves on to the next endpoint. */
 extern void failover_drop(Failover *f, const CtlError *why);
 /* Forgets earlier failures, because an endpoint has served. */
@@ -390,7 +392,7 @@ extern void *member_call_and_warn(const RpcMethod *method, const ProtobufCMessag
 								  uint64_t id, char *const *urls, size_t url_count);
 /* Like ctl_call(), but returns NULL on failure. */
 extern void *ctl_attempt(const RpcMethod *method, const ProtobufCMessage *request, CtlError *error);
-/* Waits a moment before something is tried again. */
+/* Waits before a retry, and longer with each one [ctl-22]. */
 extern void ctl_pause(void);
 
 extern const RpcMethod range_method, put_method, delete_method, txn_method, compact_method,
@@ -753,9 +755,9 @@ extern const char *alarm_name(Etcdserverpb__AlarmType alarm);
 /*
  * Renews a lease in another process, which ends with the lease or with the command.  `until` is the
  * time of client_now() at which the lease ends.  Call interrupt_fd() first: it blocks the signals
- * that would end that process.
+ * that would end that process.  Unless `is_patient`, a refused password ends it early.
  */
-extern void keeper_start(Program *keeper, int64_t lease, int64_t until);
+extern void keeper_start(Program *keeper, int64_t lease, int64_t until, bool is_patient);
 /* Ends that process.  Returns false if the lease has already ended. */
 extern bool keeper_end(Program *keeper);
 

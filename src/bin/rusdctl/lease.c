@@ -31,6 +31,7 @@ typedef struct Renewals
 	Failover failover;
 	Rpc *stream;     /* is NULL if there is no connection */
 	bool is_refused; /* the server will not renew the lease, however often it is asked */
+	bool is_patient; /* a refused password is tried until the lease ends */
 } Renewals;
 
 /* Waits for an answer.  If there is none by the deadline, drops the connection and returns NULL. */
@@ -75,7 +76,10 @@ renew_all(Renewals *r)
 		ProtobufCMessage *answer;
 		int64_t now;
 
-		if (failover_connect(&r->failover, r->until) == NULL)
+		if (failover_connect(&r->failover, r->until) == NULL && !r->is_patient &&
+			failover_is_locked_out(&r->failover))
+			break;
+		if (r->failover.client == NULL)
 			continue;
 		if (r->stream == NULL &&
 			(r->stream = rpc_open(r->failover.client, &lease_keep_alive_method)) == NULL)
@@ -95,14 +99,11 @@ renew_all(Renewals *r)
 
 /*
  * Renews the lease again and again, and passes each answer to tell().  Returns NULL when tell()
- * returns false.  If the lease cannot be renewed in time, returns the reason, and *refused is true if
- * the server refuses it.  `until` is the time of client_now() at which the lease ends.
+ * returns false.  If the lease cannot be renewed in time, returns the reason.
  */
 static const char *
-keep_alive(int64_t lease, int64_t until,
-		   bool (*tell)(const Etcdserverpb__LeaseKeepAliveResponse *, int64_t until), bool *refused)
+keep_alive(Renewals *r, bool (*tell)(const Etcdserverpb__LeaseKeepAliveResponse *, int64_t until))
 {
-	Renewals r = {.lease = lease, .until = until};
 	ProtobufCMessage *answer;
 	bool goes_on = true;
 	int64_t next;
@@ -111,21 +112,20 @@ keep_alive(int64_t lease, int64_t until,
 	{
 		const void *mark = ctl_mark();
 
-		answer = renew_all(&r);
-		*refused = r.is_refused;
+		answer = renew_all(r);
 		if (answer == NULL)
-			return ctl_printf("%s", r.failover.text);
-		goes_on = tell((Etcdserverpb__LeaseKeepAliveResponse *) answer, r.until);
+			return ctl_printf("%s", r->failover.text);
+		goes_on = tell((Etcdserverpb__LeaseKeepAliveResponse *) answer, r->until);
 		protobuf_c_message_free_unpacked(answer, NULL);
 		ctl_release(mark);
 		/* Wait until the next renewal is due, or until the connection is lost. */
-		next = client_now() + (r.until - client_now()) / 3;
+		next = client_now() + (r->until - client_now()) / 3;
 		while (goes_on && client_now() < next &&
-			   !rpc_ended(r.stream, &(int){0}, &(const char *){NULL}))
-			client_wait(r.failover.client, NULL, 0, next);
+			   !rpc_ended(r->stream, &(int){0}, &(const char *){NULL}))
+			client_wait(r->failover.client, NULL, 0, next);
 	}
-	rpc_close(r.stream);
-	client_close(r.failover.client);
+	rpc_close(r->stream);
+	client_close(r->failover.client);
 	return NULL;
 }
 
@@ -162,8 +162,9 @@ is_alive(const Etcdserverpb__LeaseKeepAliveResponse *reply, int64_t until)
 }
 
 void
-keeper_start(Program *keeper, int64_t lease, int64_t until)
+keeper_start(Program *keeper, int64_t lease, int64_t until, bool is_patient)
 {
+	Renewals r = {.lease = lease, .until = until, .is_patient = is_patient};
 	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) != 0)
@@ -180,7 +181,8 @@ keeper_start(Program *keeper, int64_t lease, int64_t until)
 			_exit(EXIT_ERROR);
 		closefrom(STDERR_FILENO + 2);
 		keeper_expire_at(until);
-		(void) keep_alive(lease, until, is_alive, &(bool){false});
+		if (keep_alive(&r, is_alive) != NULL && failover_is_locked_out(&r.failover))
+			ctl_complain("could not renew the lease: %s", r.failover.text);
 		_exit(0);
 	}
 	close(ends[1]);
@@ -471,21 +473,20 @@ tell_result(const Etcdserverpb__LeaseKeepAliveResponse *reply, int64_t until)
 static int
 run_keep_alive(int argc, char **argv)
 {
+	Renewals r = {.until = client_now() + ctl.command_timeout};
 	const char *why;
-	bool is_refused;
-	int64_t id;
 
 	if (argc != 1)
 		ctl_fail(EXIT_BAD_ARGS, "lease keep-alive command needs lease ID as argument");
-	id = lease_argument(argv[0]);
-	why = keep_alive(id, client_now() + ctl.command_timeout, tell_result, &is_refused);
-	if (why != NULL && (once || !is_refused))
+	r.lease = lease_argument(argv[0]);
+	why = keep_alive(&r, tell_result);
+	if (why != NULL && (once || !r.is_refused))
 		ctl_fail(EXIT_BAD_CONNECTION, "%s", why);
 	/* etcdctl takes a refusal for the end of the lease, and does not say why. */
 	if (why != NULL)
 	{
 		ctl_complain("%s", why);
-		print_gone(id);
+		print_gone(r.lease);
 	}
 	return 0;
 }

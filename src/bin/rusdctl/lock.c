@@ -244,7 +244,7 @@ grant_lease(int64_t ttl, int64_t *asked)
  * seconds.
  */
 static void
-claim_take(Claim *claim, const char *name, const char *value, int64_t ttl)
+claim_take(Claim *claim, const char *name, const char *value, int64_t ttl, bool is_patient)
 {
 	const Etcdserverpb__LeaseGrantResponse *lease;
 	int64_t asked;
@@ -254,7 +254,7 @@ claim_take(Claim *claim, const char *name, const char *value, int64_t ttl)
 	lease = grant_lease(ttl, &asked);
 	claim->lease = lease->id;
 	claim->key = ctl_printf("%s/%" PRIx64, name, lease->id);
-	keeper_start(&claim->keeper, lease->id, asked + lease->ttl * NS_PER_S);
+	keeper_start(&claim->keeper, lease->id, asked + lease->ttl * NS_PER_S, is_patient);
 	await_turn(claim, name, make_key(claim, value));
 }
 
@@ -328,7 +328,8 @@ run_lock(int argc, char **argv)
 	if (argc == 0)
 		ctl_fail(EXIT_BAD_ARGS,
 				 "lock takes a lock name argument and an optional command to execute");
-	claim_take(&claim, argv[0], "", ttl > 0 ? ttl : DEFAULT_CLAIM_TTL);
+	/* A program may finish its work within the TTL, so a new password does not terminate it early. */
+	claim_take(&claim, argv[0], "", ttl > 0 ? ttl : DEFAULT_CLAIM_TTL, argc > 1);
 	if (argc > 1)
 		return run_locked(&claim, argv + 1);
 	claim_print(&claim);
@@ -461,7 +462,7 @@ run_elect(int argc, char **argv)
 			;
 		return 0;
 	}
-	claim_take(&claim, argv[0], argv[1], DEFAULT_CLAIM_TTL);
+	claim_take(&claim, argv[0], argv[1], DEFAULT_CLAIM_TTL, false);
 	claim_print(&claim);
 	if (!claim_hold(&claim))
 		ctl_fail(EXIT_ERROR, "elect: session expired");

@@ -115,7 +115,8 @@ commit(void)
 	request.success = batch.ops;
 	request.n_success = batch.size.ops;
 	connect_destination();
-	if (ctl_try(dest.failover.client, &txn_method, &request.base, &why) == NULL)
+	if (ctl_try(dest.failover.client, &txn_method, &request.base, &why) == NULL &&
+		why.status != RUSD_RESPONSE_LOST)
 		mirror_fail(EXIT_ERROR, why.text);
 	dest.total += (int64_t) batch.size.ops;
 	batch.size = (BatchSize){0};
@@ -248,7 +249,7 @@ repeat(const Etcdserverpb__WatchResponse *answer)
 does_not_return static void
 mirror_follow(void)
 {
-	Watch watch = {.request = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT};
+	Watch watch = {.request = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT, .fail = mirror_fail};
 	struct pollfd timer = {.fd = tell_total(), .events = POLLIN};
 	WatchNews news = {0};
 

@@ -242,7 +242,7 @@ rehearsal_awaits(const Archive *archive)
 	(void) signal(SIGTERM, stop_waiting);
 	until = Min(client_now() + POLL_NS, live.deadline);
 	while (client_now() < until)
-		ctl_pause();
+		(void) poll(NULL, 0, (int) (Max(until - client_now(), 0) / NS_PER_MS) + 1);
 	is_last_look = until == live.deadline;
 	/* The members are asked first, so that the last listing has all that they report. */
 	if (is_last_look)

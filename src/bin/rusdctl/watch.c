@@ -123,8 +123,12 @@ watch_connect(void)
 		for (Watch *w = all.first; w != NULL; w = w->next)
 			watcher_ask(w);
 	}
-	else if (!all.has_served && !f->error.is_transient)
+	else if (all.has_served ? failover_is_locked_out(f) : !f->error.is_transient)
+	{
+		if (all.first->fail != NULL)
+			all.first->fail(EXIT_BAD_CONNECTION, f->error.text);
 		ctl_fail(EXIT_BAD_CONNECTION, "%s", f->error.text);
+	}
 	else if (all.has_served ? f->rounds == 1 : client_now() >= all.warn_at)
 	{
 		ctl_complain("no endpoint is available for the watch: retrying (%s)", f->error.text);
@@ -140,6 +144,9 @@ watcher_disconnect(const CtlError *why)
 	failover_drop(&all.failover, why);
 	if (all.is_serving || all.first == NULL)
 		failover_reset(&all.failover);
+	/* Otherwise failover_connect() pauses after the round. */
+	if (all.is_serving && all.first != NULL)
+		ctl_pause();
 	all.is_serving = false;
 }
 
@@ -183,7 +190,6 @@ goes_on_elsewhere(GrpcCode code, const char *why)
 		return false;
 	watcher_disconnect(&error);
 	ctl_release(mark);
-	ctl_pause();
 	return true;
 }
 

@@ -40,7 +40,8 @@ typedef struct Watch
 	Etcdserverpb__WatchCreateRequest request;
 	/* The program that watch.c runs for each event, or NULL.  watch.c does not use this field. */
 	char **program;
-	char **decoder; /* of the command watch, or NULL */
+	char **decoder;                            /* of the command watch, or NULL */
+	void (*fail)(int status, const char *why); /* if set, ends the program in place of ctl_fail() */
 	WatchState state;
 	int64_t id; /* id that the server has given to the watch on the present stream */
 	struct Watch *next;
@@ -61,7 +62,7 @@ extern void watcher_add(Watch *watch);
 /*
  * Waits for news of any watch.  *news is valid until the next call.  Returns false if one of
  * `others` is ready, or if there is nothing to wait for.  Ends the program if no endpoint has ever
- * served and none can be reached.
+ * served and none can be reached, or if all of them refuse the password.
  */
 extern bool watcher_next(WatchNews *news, struct pollfd *others, size_t other_count);
 

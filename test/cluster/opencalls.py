@@ -20,6 +20,7 @@ BULK_KEYS = 40                  # in each place, and far more bytes than the buf
 READ, WRITE, ADMIN = "read", "write", "admin"
 UNAVAILABLE = 14
 DENIED = "etcdserver: permission denied"
+AFTER_DENIAL = "a watch has lost its permission"
 LOG_IN_AGAIN = ("etcdserver: invalid auth token", "etcdserver: user name is empty")
 
 numbers = itertools.count(1)
@@ -88,6 +89,7 @@ class Watches(OpenCall):
         super().__init__(session, place)
         self.places: dict[int, bytes] = {}          # by watch ID
         self.seen: dict[int, int] = {}              # the latest step
+        self.has_denial = False
         self.begin("Watch/Watch", self.creation(place))
         check(self.take_creation(place), "the watch is refused")
 
@@ -104,7 +106,8 @@ class Watches(OpenCall):
     def take(self) -> None:
         response = self.call.receive()
         if response is None:
-            check(not self.session.is_valid(), "the stream has ended: %s" % (self.call.end,))
+            is_last = self.has_denial and AFTER_DENIAL in self.call.end[1] and self.has_permissions()
+            check(is_last or not self.session.is_valid(), "the stream has ended: %s" % (self.call.end,))
             self.check_resumable()
             self.places.clear()
             return
@@ -113,13 +116,18 @@ class Watches(OpenCall):
         if response.canceled:
             check(not self.session.may(READ, place) and DENIED in response.cancel_reason, "a watch is cancelled: %s" % response)
             del self.places[response.watch_id]
+            self.has_denial = True
         for event in response.events:
             if event.kv.key == place + b"k":
                 self.seen[response.watch_id] = int(event.kv.value)
                 check(int(event.kv.value) < self.world.step or self.session.may(READ, place), "an event from after the withdrawal")
 
+    def has_permissions(self) -> bool:
+        return all(self.session.may(READ, place) for place in self.places.values())
+
     def await_end(self) -> None:
-        while not all(self.session.may(READ, place) for place in self.places.values()):
+        """Each watch that has lost its permission is cancelled, and then the stream ends."""
+        while not self.has_permissions() or (self.has_denial and not self.call.end):
             self.take()
 
     def compare(self) -> bool:

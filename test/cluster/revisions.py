@@ -1,17 +1,20 @@
-"""No recovery issues a revision twice, and none costs the key history.
+"""No recovery issues a revision twice, or costs the key history, or a watch that has lost nothing.
 
 test/cluster/revisions.py
 """
+import contextlib
 import shutil
 import signal
+import subprocess
 
 import pytest
 
 from cluster import Cluster
 from content import told
-from node import Client, Node, error_of, wait_until
+from node import PATIENCE, Client, Node, error_of, wait_until
 from skips import KEEP_REVISION, clock_revision, last_skip
 from standbys import Tools, begins, revision_of
+from transports import GrpcCall, JsonCall
 
 pytestmark = pytest.mark.slow
 
@@ -56,9 +59,10 @@ def check_skipped(client, kept, lost, began):
     for revision in kept, floor:
         assert client.range(b"key", revision=revision).kvs[0].mod_revision == kept
         assert read_in_txn(client, revision, write).responses[0].response_range.kvs[0].mod_revision == kept
-    for revision in 1, kept, lost + 1, floor - 1:
+    for revision in 1, kept, kept + 2, lost + 1, floor - 1:
         assert first_answer(client, revision).compact_revision == floor
-    assert first_answer(client, floor).events[0].kv.value == b"new"
+    for revision in kept + 1, floor:
+        assert first_answer(client, revision).events[0].kv.value == b"new"
     return floor
 
 
@@ -92,6 +96,57 @@ def test_restore(node, client, ctl, tmp_path):
         client.call("KV/Compact", client.message("CompactionRequest", revision=revision, physical=True))
         assert client.range(b"key", revision=floor + 2).kvs[0].value == b"new" and client.hash().compact_revision == revision
     assert node.metrics()["etcd_debugging_mvcc_db_compaction_keys_total"] < 100
+
+
+def outcome(node, client, key, start, needs_leader=False, **fields):
+    """The revisions of a watch's first events, or the one at which it ends as compacted.  gRPC and the gateway must agree."""
+    request = client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=key, start_revision=start, **fields))
+    found = []
+    for kind, server in (GrpcCall, client), (JsonCall, node.client):
+        with contextlib.closing(kind(server, None, "Watch/Watch", request, needs_leader)) as call:
+            assert call.receive().created
+            response = call.receive()
+            found.append(response.compact_revision or [event.kv.mod_revision for event in response.events])
+    assert found[0] == found[1]
+    return found[0]
+
+
+def test_watches_across_two_gaps(node, client, ctl, tmp_path):
+    """[rpc-35], WATCH-22"""
+    def recover(client):
+        ask(ctl, node, "snapshot", "save", str(tmp_path / "saved.db"))
+        client.put(b"quiet", b"lost")
+        client = restore(ctl, node, str(tmp_path / "saved.db"))
+        return client, client.range(b"quiet").header.revision
+
+    quiet = client.put(b"quiet", b"").header.revision
+    kept = client.put(b"large", bytes(40000)).header.revision
+    client, first = recover(client)
+    between = client.put(b"busy", b"").header.revision
+    client, floor = recover(client)
+    for key in b"quiet", b"large":
+        client.put(key, b"new")
+    client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"busy"))
+
+    for start in quiet + 1, kept + 1, first + 1, between + 1, floor:
+        assert outcome(node, client, b"quiet", start) == [floor + 1]
+    for start in quiet, kept + 2, first, between + 2, floor - 1:
+        assert outcome(node, client, b"quiet", start) == floor
+    assert outcome(node, client, b"large", kept) == outcome(node, client, b"busy", kept + 1) == floor
+    assert outcome(node, client, b"busy", kept + 1, filters=[0]) == [floor + 3]         # NOPUT
+    for needs_leader, progress, start, expected in ((True, False, kept, [floor + 1]), (False, True, kept, [floor + 1]),
+                                                    (True, True, kept, floor), (True, True, floor, [floor + 1])):
+        assert outcome(node, client, b"quiet", start, needs_leader, progress_notify=progress) == expected
+    assert outcome(node, client, b"quiet", floor + 3 + 500001) == floor + 3
+
+    for words in ["watch", "quiet"], ["make-mirror", node.endpoint, "--prefix=quiet", "--dest-prefix=copy"]:
+        for start in between + 2, floor + 10**6:
+            done = subprocess.run([ctl, "--endpoints", node.endpoint, *words, "--rev=%d" % start], capture_output=True, text=True, timeout=PATIENCE)
+            assert done.returncode != 0 and "has been compacted" in done.stderr, done
+
+    client.call("KV/Compact", client.message("CompactionRequest", revision=between, physical=True))
+    assert outcome(node, client, b"quiet", kept + 1) == outcome(node, client, b"quiet", between + 2) == floor
+    assert outcome(node, client, b"quiet", between) == outcome(node, client, b"quiet", between + 1) == [floor + 1]
 
 
 def test_snapshot_without_a_write(node, client, ctl, tmp_path):
@@ -140,6 +195,10 @@ def test_lost_source(program, ctl, node, client):
     tools = Tools(program, ctl, program)
     kept = client.put(b"key", b"kept").header.revision
     with Node(program) as standby:
+        # A member serves only after its skip, so only these watches could be open across one.
+        request = client.message("WatchRequest", create_request=client.message("WatchCreateRequest", key=b"idle"))
+        early = [GrpcCall(Client(standby.endpoint), None, "Watch/Watch", request), JsonCall(standby.client, None, "Watch/Watch", request)]
+        assert all(call.receive().created for call in early)
         with tools.follow([node], [standby]) as command:
             begins(command)
         lost, began = client.put(b"key", b"lost").header.revision, clock_revision()
@@ -147,3 +206,6 @@ def test_lost_source(program, ctl, node, client):
         done = tools.run([standby], "follow", "--switch", "--lost")
         floor = check_skipped(Client(standby.endpoint), kept, lost, began)
         assert "serving from revision %d." % floor in done.stdout and not done.stderr
+        for call in early:
+            with contextlib.closing(call):
+                assert call.receive() is None and call.end[0] == 14

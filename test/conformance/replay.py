@@ -20,9 +20,9 @@ EXEMPT = {"err-no-leader": [12],   # D73
           "auth-user-add": [13, 15],                        # D80
           "http-cors": [1, 2, 3, 4, 5, 6],                  # D81
           "http-cors-list": [2, 3, 5],
-          "auth-watch-permission": [23, 28],                # D44
+          "auth-watch-permission": [23, 25, 28],            # D44
           "watch-auth-enabled-later": [14, 16],
-          "watch-permission-kept": [16, 21]}
+          "watch-permission-kept": [16, 18, 21]}
 
 
 def conversations():

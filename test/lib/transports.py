@@ -41,8 +41,8 @@ class Call:
 
 
 class GrpcCall(Call):
-    def __init__(self, client: Client, token: str | None, method: str, request: Any) -> None:
-        metadata = [("token", token)] if token else None
+    def __init__(self, client: Client, token: str | None, method: str, request: Any, needs_leader: bool = False) -> None:
+        metadata = [("token", token)] * bool(token) + [("hasleader", "true")] * needs_leader or None
         path, _, response, kind = vectors.METHODS[method]
         self.requests = None
         self.reader = concurrent.futures.ThreadPoolExecutor(1)
@@ -107,11 +107,12 @@ class GatewayCall(Call):
 class JsonCall(GatewayCall):
     is_duplex = False
 
-    def __init__(self, port: int, token: str | None, method: str, request: Any) -> None:
+    def __init__(self, port: int, token: str | None, method: str, request: Any, needs_leader: bool = False) -> None:
         super().__init__(port, method)
         self.connection = http.client.HTTPConnection("127.0.0.1", port)
         self.connection.sock = self.socket
-        self.connection.request("POST", self.path, self.encode(request), {"Authorization": token} if token else {})
+        headers = [("Authorization", token)] * bool(token) + [("Grpc-Metadata-Hasleader", "true")] * needs_leader
+        self.connection.request("POST", self.path, self.encode(request), dict(headers))
         self.body: http.client.HTTPResponse | None = None
 
     def next_document(self) -> bytes:

@@ -692,14 +692,15 @@ begin_watch(const char *user, int64_t start_revision)
 	return client;
 }
 
-/* Checks the stream's new messages: C is created, X cancelled, E an event and P progress. */
+/* Checks the stream's new messages: C is created, X cancelled, E an event, P progress, and . its end. */
 static void
 expect_watch_messages(Client *client, const char *expected)
 {
 	Text seen = {0}, message = {0};
+	Status status;
 
 	pass();
-	for (; stream_take(client, &message) == RUSD_OK; message.length = 0)
+	for (; (status = stream_take(client, &message)) == RUSD_OK; message.length = 0)
 	{
 		Etcdserverpb__WatchResponse *response =
 			etcdserverpb__watch_response__unpack(NULL, message.length, message.data);
@@ -713,6 +714,7 @@ expect_watch_messages(Client *client, const char *expected)
 					strstr(response->cancel_reason, status_text(RUSD_PERMISSION_DENIED)) != NULL);
 		etcdserverpb__watch_response__free_unpacked(response, NULL);
 	}
+	text_add(&seen, ".", status == RUSD_WATCH_DENIED);
 	text_add(&seen, "", 1);
 	assert_string_equal((const char *) seen.data, expected);
 	text_free(&seen);
@@ -779,7 +781,7 @@ test_watch_revoked(void **state)
 	expect_watch_messages(client, "");
 	pass();
 	assert_true(answer_read_index(RUSD_OK, fixture->index));
-	expect_watch_messages(client, "XP");
+	expect_watch_messages(client, "X.");
 	assert_int_equal(rpc->oldest->watches, 0);
 	call_end(client);
 }
@@ -845,7 +847,39 @@ test_watch_revoked_before_it_begins(void **state)
 	put_and_publish();
 	read_stream(client);
 	pass();
-	expect_watch_messages(client, "CX");
+	expect_watch_messages(client, "CX.");
+	call_end(client);
+}
+
+/* The stream ends after the last denial, also if the client has cancelled that watch by itself. */
+static void
+test_watch_cancelled_before_its_denial(void **state)
+{
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchCancelRequest cancel = ETCDSERVERPB__WATCH_CANCEL_REQUEST__INIT;
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	Client *client = begin_watch("reader", 0);
+	Text message = {};
+
+	(void) state;
+	control.reads_are_local = 1;
+	set_control();
+	create.key = data_of(bytes_of("k"));
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	send_watch_request(client, &request);
+	pass();
+	expect_watch_messages(client, "CC");
+	change_auth(AUTH_USER_REVOKE, 0, "reader", "reader", "");
+	publish();
+	pass();
+	assert_int_equal(stream_take(client, &message), RUSD_OK);
+	cancel.watch_id = 1;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST;
+	request.cancel_request = &cancel;
+	send_watch_request(client, &request);
+	expect_watch_messages(client, ".");
+	text_free(&message);
 	call_end(client);
 }
 
@@ -886,6 +920,7 @@ test_many_watches_revoked(void **state)
 			etcdserverpb__watch_response__free_unpacked(response, NULL);
 		}
 	assert_int_equal(cancelled, WORK_PER_BATCH * 3 / 2 + 1);
+	expect_watch_messages(client, ".");
 	text_free(&message);
 	call_end(client);
 }
@@ -1401,6 +1436,7 @@ main(void)
 		TEST_USERS(test_watch_revoked_and_granted_before),
 		TEST_USERS(test_watch_revoked_without_a_leader),
 		TEST_USERS(test_watch_revoked_before_it_begins),
+		TEST_USERS(test_watch_cancelled_before_its_denial),
 		TEST_USERS(test_many_watches_revoked),
 		TEST_USERS(test_revoke_by_a_stranger),
 		TEST_USERS(test_leases_of_its_own_state),

@@ -8,6 +8,8 @@
 
 #include "../fixtures/rpc_fixture.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/positions.h"
+#include "storage/store/skip.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/tree_work.h"
@@ -33,7 +35,7 @@ typedef struct Known
 } Known;
 
 static Client *
-request_stream(Bytes hasleader)
+request_stream(Bytes hasleader, Bytes whole_history)
 {
 	Client *client = calloc(1, sizeof(*client));
 
@@ -42,6 +44,7 @@ request_stream(Bytes hasleader)
 	assert_non_null(client->call.method);
 	client->call.deadline_ns = UINT64_MAX;
 	client->call.hasleader = hasleader;
+	client->call.whole_history = whole_history;
 	arena_init(&client->call.arena, &budget.budget);
 	tell_call(NET_CALL, &client->call);
 	return client;
@@ -50,7 +53,7 @@ request_stream(Bytes hasleader)
 static Client *
 open_stream(Bytes hasleader)
 {
-	Client *client = request_stream(hasleader);
+	Client *client = request_stream(hasleader, (Bytes){});
 
 	assert_true(client->answered && client->asked);
 	return client;
@@ -1217,7 +1220,7 @@ test_stream_begins_during_an_election(void **state)
 		control.leader_id = 0;
 		control.is_electing = true;
 		set_control();
-		client = request_stream(bytes_of("true"));
+		client = request_stream(bytes_of("true"), (Bytes){});
 		later(rpc->election_ns / 2);
 		assert_false(client->answered);
 		control.leader_id = winner;
@@ -1341,6 +1344,244 @@ test_events_wait_for_cpu_time(void **state)
 	assert_int_equal(front_next_due(rpc), rpc->anonymous.resume_ns);
 	later(SECOND / 10);
 	done(receive(client));
+	call_end(client);
+}
+
+/* ---- skipped revisions [rpc-35] ---- */
+
+#define GAP 1000
+
+/* Returns the new floor. */
+static int64_t
+skip_revisions(void)
+{
+	EntrySkip entry = {.revision = fixture->model.revision + GAP, .reason = SKIP_FORCED};
+
+	fixture->model.revision = fixture_entry(fixture, ENTRY_SKIP, &entry, sizeof(entry)).revision;
+	publish();
+	return fixture->model.revision;
+}
+
+/* The first one reads the batches that the others then share. */
+typedef enum Watcher
+{
+	WHOLE_HISTORY,
+	PLAIN,
+	WITH_PROGRESS,
+	WITH_LEADER,
+	WATCH_CACHE,
+	WATCHERS
+} Watcher;
+
+static void
+resume_as(Known *known, Watcher watcher)
+{
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchCreateRequest__FilterType filter =
+		known->no_puts ? ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT
+					   : ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+
+	known->client = request_stream(bytes_of(watcher >= WITH_LEADER ? "true" : ""),
+								   bytes_of(watcher == WHOLE_HISTORY ? "true" : ""));
+	create.key = data_of(known->key);
+	create.range_end = data_of(known->range_end);
+	create.start_revision = known->start;
+	create.progress_notify = watcher == WITH_PROGRESS || watcher == WATCH_CACHE;
+	create.filters = &filter;
+	create.n_filters = known->no_puts || known->no_deletes;
+	send_create(known->client, &create);
+}
+
+/* Returns the revision at which the watch must end as compacted, or 0. */
+static int64_t
+expected_end(Known known, Watcher watcher, const int64_t floors[2])
+{
+	int64_t compacted = store_root(fixture->store)->compacted;
+	int64_t floor = watcher == WHOLE_HISTORY ? 0 : floors[1];
+	const ModelVersion *first = next_version(&known);
+	bool is_misled = watcher == WATCH_CACHE || (first != NULL && first->main < floor);
+
+	for (int i = 0; i < 2; i++)
+		is_misled |= known.start - 1 > floors[i] - GAP && known.start - 1 < floors[i];
+	return known.start < compacted || (known.start < floor && is_misled) ? Max(compacted, floor)
+																		 : 0;
+}
+
+/* Each kind of client resumes this watch, and gets either all its events or none. */
+static void
+expect_resumed(const Known *wish, const int64_t floors[2])
+{
+	Known known[WATCHERS];
+	int64_t ends[WATCHERS] = {};
+
+	for (Watcher i = 0; i < WATCHERS; i++)
+	{
+		known[i] = *wish;
+		resume_as(&known[i], i);
+	}
+	for (int turns = 0; turns < 4 || front_next_due(rpc) <= now_ns; turns++)
+	{
+		pass();
+		for (Watcher i = 0; i < WATCHERS; i++)
+		{
+			Etcdserverpb__WatchResponse *response;
+			Status status;
+
+			for (; (response = take(known[i].client, &status)) != NULL; done(response))
+			{
+				assert_int_equal(ends[i], 0);
+				ends[i] = response->compact_revision;
+				if (ends[i] == 0)
+					expect_response(&known[i], response);
+			}
+			assert_int_equal(status, RUSD_AGAIN);
+		}
+	}
+	for (Watcher i = 0; i < WATCHERS; i++)
+	{
+		assert_true(known[i].created);
+		assert_int_equal(ends[i], expected_end(*wish, i, floors));
+		assert_true(ends[i] != 0 ? known[i].last == 0 : next_version(&known[i]) == NULL);
+		call_end(known[i].client);
+	}
+}
+
+/* Each history has events of its own kinds: "a0" is too large for a batch, and "d" is deleted. */
+static void
+test_resume_across_gaps(void **state)
+{
+	static const char *const ranges[][2] = {
+		{"a0", ""}, {"b", ""}, {"d", ""}, {"e", ""}, {"a", "f"}};
+	int64_t floors[2];
+
+	(void) state;
+	(void) fixture_put(fixture, "d", "");
+	put_large(1, 40000);
+	(void) fixture_delete(fixture, "d", "");
+	floors[0] = skip_revisions();
+	put("x", "");
+	/* So many that a search finds the next event, and not the watch's first read. */
+	for (int i = 0; i < 200; i++)
+		(void) fixture_put(fixture, "x", "");
+	(void) fixture_put(fixture, "b", "");
+	(void) fixture_put(fixture, "d", "");
+	floors[1] = skip_revisions();
+	put_large(1, 40000);
+	(void) fixture_delete(fixture, "d", "");
+	put("b", "");
+	put("e", "");
+
+	const int64_t edges[] = {3, floors[0] - GAP + 2, floors[0], floors[1] - GAP, floors[1]};
+	const int64_t compactions[] = {
+		0, 3, floors[0] - 1, floors[0] + 1, floors[1] - GAP, floors[1] + 1};
+
+	for (size_t round = 0; round < lengthof(compactions); round++)
+	{
+		if (round > 0)
+			compact(compactions[round]);
+		for (size_t i = 0; i < lengthof(edges) * 5 * lengthof(ranges); i++)
+		{
+			const char *const *range = ranges[i % lengthof(ranges)];
+			size_t start = i / lengthof(ranges), filter = (start + round) % 3;
+
+			expect_resumed(&(Known){.key = bytes_of(range[0]),
+									.range_end = bytes_of(range[1]),
+									.start = edges[start / 5] - 2 + (int64_t) (start % 5),
+									.no_puts = filter == 1,
+									.no_deletes = filter == 2},
+						   floors);
+		}
+	}
+}
+
+/* Whatever its watches have seen, the client must resume them. */
+static void
+test_skip_ends_open_streams(void **state)
+{
+	Client *client = open_stream((Bytes){});
+	Status status;
+
+	(void) state;
+	create_watch(client, "a", "", 0);
+	create_watch(client, "b", "", 100);
+	put("a", "");
+	(void) skip_revisions();
+	put("b", "");
+	assert_null(take(client, &status));
+	assert_int_equal(status_grpc_code(status), GRPC_UNAVAILABLE);
+	call_end(client);
+}
+
+static void
+expect_compacted(Client *client, int64_t revision)
+{
+	Etcdserverpb__WatchResponse *response = receive(client);
+
+	assert_true(response->canceled && !response->created);
+	assert_int_equal(response->compact_revision, revision);
+	done(response);
+}
+
+/* WATCH-22 */
+static void
+test_start_far_ahead(void **state)
+{
+	Client *client = open_stream((Bytes){});
+	Client *tool = request_stream((Bytes){}, bytes_of("true"));
+
+	(void) state;
+	put("a", "");
+	create_watch(client, "a", "", 2 + 500000);
+	create_watch(client, "a", "", INT64_C(1) << 62);
+	create_watch(client, "a", "", INT64_MAX);
+	create_watch(tool, "a", "", 2 + 500001);
+	expect_nothing(client);
+	expect_nothing(tool);
+	create_watch(client, "a", "", 2 + 500001);
+	expect_compacted(client, 2);
+	create_watch(client, "a", "", (INT64_C(1) << 62) - 1);
+	expect_compacted(client, 2);
+	expect_nothing(client);
+	call_end(client);
+	call_end(tool);
+}
+
+/* WATCH-22: a member that lags catches up before it decides, and serves other watches meanwhile. */
+static void
+test_start_far_ahead_of_a_follower(void **state)
+{
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Client *client = open_stream((Bytes){});
+	Status status;
+
+	(void) state;
+	control.reads_are_local = 0;
+	set_control();
+	create_watch(client, "a", "", 0);
+	create.key = data_of(bytes_of("b"));
+	for (int is_misled = 0; is_misled <= 1; is_misled++)
+	{
+		create.start_revision = fixture->model.revision + 500002 + is_misled;
+		send_create(client, &create);
+		put("a", "");
+		done(receive(client));
+		assert_true(answer_read_index(RUSD_OK, fixture->index + 1));
+		pass();
+		pass();
+		expect_nothing(client);
+		put("x", "");
+		atomic_store(&fixture->shm->positions->applied_index, fixture->index);
+		done(receive(client));
+		if (is_misled)
+			expect_compacted(client, fixture->model.revision);
+		expect_nothing(client);
+	}
+	/* Without a read index, the client tries another member. */
+	create.start_revision *= 2;
+	send_create(client, &create);
+	later(rpc->request_limit_ns);
+	assert_null(take(client, &status));
+	assert_int_equal(status, RUSD_TIMEOUT);
 	call_end(client);
 }
 
@@ -1793,6 +2034,10 @@ main(void)
 		TEST(test_large_event_is_progress),
 		TEST(test_each_progress_request_is_answered),
 		TEST(test_no_snapshot_for_a_while),
+		TEST(test_resume_across_gaps),
+		TEST(test_skip_ends_open_streams),
+		TEST(test_start_far_ahead),
+		TEST(test_start_far_ahead_of_a_follower),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -190,12 +190,21 @@ watch_is_concerned(Watch *watch, int64_t revision)
 }
 
 void
-watch_deny(Watch *watch, Status reason)
+watch_stop(Watch *watch)
 {
-	watch->denied = reason;
 	/* The client must first learn of an ASKED watch, and knows that a COMPACTED one is over. */
 	if (watch->place != WATCH_ASKED && watch->place != WATCH_COMPACTED)
 		watch_is_concerned(watch, 0);
+}
+
+void
+watch_deny(Watch *watch, Status reason)
+{
+	if (watch->denied != RUSD_OK || watch->place == WATCH_COMPACTED)
+		return;
+	watch->denied = reason;
+	watch->stream->denials++;
+	watch_stop(watch);
 }
 
 void
@@ -414,6 +423,7 @@ watch_end(Watch *watch)
 	Watch **at = hub_bucket_of(stream, watch->wish.id);
 
 	count_watch(stream, -1);
+	stream->denials -= watch->denied != RUSD_OK;
 	if (unlikely(watch->wish.is_traced))
 		trace_watch(watch);
 	if (watch->since_ns != 0)
@@ -840,12 +850,10 @@ watch_hub_release(Watch *watch)
 	WatchHub *hub = watch->stream->hub;
 	int64_t start = watch->position;
 
-	if (unlikely(watch->denied != RUSD_OK))
+	if (unlikely(watch->denied != RUSD_OK || watch->wish.is_far_ahead))
 		watch_is_concerned(watch, 0);
 	else if (start > hub->seen)
 		watch_to_place(watch, WATCH_WAITING);
-	else if (start > 0 && start < watch_floor(watch))
-		watch_is_concerned(watch, 0); /* as below */
 	else if (!watch->is_catching_up)
 		watch_is_concerned(watch, start);
 	else if (catch_up_needs_admission(watch))

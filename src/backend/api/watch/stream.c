@@ -66,7 +66,8 @@ add_event(BatchRead *read)
 	for (uint64_t done = 0; done < length && status == RUSD_OK; done += got)
 		status = event_pull(&encoder, batch_bytes + read->used + done, length - done, &got);
 	read->used += (uint32_t) length;
-	read->events++;
+	if (read->events++ == 0)
+		batch->first = read->walk.change.main;
 	read->revisions += read->last != read->walk.change.main;
 	read->last = read->walk.change.main;
 	return status;
@@ -298,6 +299,8 @@ end_large(WatchStream *stream, bool found)
 	large->watch = NULL;
 	if (watch->place == WATCH_CANCELED)
 		watch_free(watch);
+	else if (found && large->revision < stream->floor)
+		watch_stop(watch);
 	else
 	{
 		watch->position = large->revision + 1;
@@ -523,10 +526,10 @@ give_large(WatchStream *stream, const Output *out)
 
 	if (status == RUSD_OK)
 		status = find_unsent(large);
-	/* The revision has no event for this watch at all. */
-	if (status == RUSD_END)
+	/* The revision has no event for this watch at all, or none that it may send [rpc-35]. */
+	if (status == RUSD_END || (status == RUSD_OK && large->revision < stream->floor))
 	{
-		end_large(stream, false);
+		end_large(stream, status == RUSD_OK);
 		watch_stream_wake(stream, 0);
 		return RUSD_AGAIN;
 	}
@@ -561,6 +564,11 @@ give_batch(Watch *watch, const Output *out)
 
 	Status status = RUSD_AGAIN;
 
+	if (batch->length > 0 && unlikely(batch->first < stream->floor))
+	{
+		watch_stop(watch); /* [rpc-35] */
+		return RUSD_AGAIN;
+	}
 	if (batch->length > 0)
 	{
 		status = watch_stream_give(stream, &head, (Bytes){batch_bytes, batch->length}, out);
@@ -614,8 +622,41 @@ give_denial(Watch *watch, const Output *out)
 		return status;
 	stream->hub->rpc->tell_of_watch(stream->call, watch->wish.key, watch->wish.range_end,
 									status_grpc_code(watch->denied));
+	stream->has_denied = true;
 	watch_end(watch);
 	return RUSD_OK;
+}
+
+static Status
+give_compacted(Watch *watch, const RootState *root, const Output *out)
+{
+	const Head head = {.id = watch->wish.id,
+					   .canceled = true,
+					   .compacted = watch->wish.is_far_ahead
+										? root->revision
+										: Max(root->compacted, watch->stream->floor)};
+	Status status = watch_stream_give(watch->stream, &head, (Bytes){NULL, 0}, out);
+
+	if (status == RUSD_OK)
+		watch_to_place(watch, WATCH_COMPACTED);
+	return status;
+}
+
+/*
+ * Returns RUSD_COMPACTED if the watch needs a compacted revision (WATCH-30), or must not cross a gap
+ * [rpc-35].  A start at the floor passes, because clients resume where a cancellation tells them to.
+ */
+static Status
+check_position(const Watch *watch, const Snapshot *snapshot)
+{
+	if (watch->position < changes_begin(snapshot))
+		return RUSD_COMPACTED;
+	if (likely(watch->position >= watch->stream->floor) || watch->position != watch->wish.start)
+		return RUSD_OK;
+	/* Kubernetes' watch cache asks for both.  Its clients may have seen lost writes elsewhere. */
+	if ((watch->wish.options & WATCH_PROGRESS) != 0 && watch->stream->call->needs_leader)
+		return RUSD_COMPACTED;
+	return skip_check_read(snapshot, watch->position - 1);
 }
 
 static Status
@@ -646,21 +687,10 @@ next_events(WatchStream *stream, const Output *out)
 			watch_stream_wake(stream, 0);
 			return RUSD_AGAIN;
 		}
-		/* Cancel a watch that needs a revision which was compacted (WATCH-30). */
-		if (status == RUSD_OK && watch->position < changes_begin(&shared->snapshot))
-		{
-			const int64_t compacted = shared->snapshot.root.compacted;
-			const Head head = {.id = watch->wish.id,
-							   .canceled = true,
-							   .compacted = watch_floor(watch) > 0
-												? Max(compacted, watch_floor(watch))
-												: compacted};
-
-			status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
-			if (status == RUSD_OK)
-				watch_to_place(watch, WATCH_COMPACTED);
-			return status;
-		}
+		if (status == RUSD_OK)
+			status = check_position(watch, &shared->snapshot);
+		if (status == RUSD_COMPACTED)
+			return give_compacted(watch, &shared->snapshot.root, out);
 		if (status == RUSD_OK)
 			status = watch_read(watch, &shared->snapshot, out->max - Min(out->max, HEAD_MAX));
 		if (status != RUSD_OK)
@@ -790,6 +820,12 @@ check_access(WatchStream *stream)
 
 /* ---- the source ---- */
 
+static int64_t
+floor_of(const RpcCall *call)
+{
+	return call->ignores_floor ? 0 : skip_floor(call->rpc->shm);
+}
+
 static Status
 watch_stream_next_message(WatchStream *stream, const Output *out)
 {
@@ -798,12 +834,21 @@ watch_stream_next_message(WatchStream *stream, const Output *out)
 
 	if (call->ending != RUSD_OK)
 		return call->ending;
+	/* [rpc-35] A skip, which also raises the auth revision.  The client resumes its watches. */
+	if (unlikely(stream->floor != floor_of(call)))
+		return RUSD_RIGHTS_CHANGED;
 	/* While the fragments of a message are being sent, no other message may be sent (WATCH-67). */
 	if (stream->large != NULL && stream->large->watch != NULL)
 		return give_large(stream, out);
 	status = check_access(stream);
 	if (status != RUSD_OK)
 		return status;
+	/*
+	 * python-etcd3 and older releases of Patroni ignore a cancellation.  Node's client needs all of them
+	 * first: it would resume a denied watch, and stop resuming the others when that is refused.
+	 */
+	if (unlikely(stream->has_denied) && stream->denials == 0)
+		return RUSD_WATCH_DENIED;
 	status = next_answer(stream, out);
 	if (status == RUSD_AGAIN)
 		status = next_events(stream, out);
@@ -925,6 +970,7 @@ watch_stream_create(RpcCall *call, WatchStream **result)
 		.pull = watch_stream_pull, .close = watch_stream_close, .next = watch_stream_next};
 	stream->call = call;
 	stream->hub = hub;
+	stream->floor = floor_of(call);
 	stream->number = hub->stream_count++;
 	if (config.watch_progress_notify_interval <= 0)
 		interval = USUAL_PERIOD_NS;

@@ -72,6 +72,10 @@ add_answer(WatchStream *stream, const WatchAnswer *answer)
 /* ---- create ---- */
 
 #define BUDGET_WAIT_NS UINT64_C(1000000000)
+/* Half of the smallest --revision-skip, so that this history may have advanced meanwhile. */
+#define FAR_AHEAD_REVISIONS 500000
+/* etcd's grpc-proxy detects a lost leader with a watch that starts above this revision. */
+#define NEVER_REVISION (INT64_C(1) << 62)
 
 static WatchWish
 wish_of(const Etcdserverpb__WatchCreateRequest *request)
@@ -121,6 +125,14 @@ watch_refuse(const WatchStream *stream, const WatchWish *wish, Status permission
 	return answer->reason != NULL || answer->denied != RUSD_OK;
 }
 
+/* If the snapshot is current, the client has seen the skip of a recovery that was abandoned. */
+static bool
+is_far_ahead(const RpcCall *call, int64_t start, const SharedSnapshot *shared)
+{
+	return start > 0 && start - shared->snapshot.root.revision > FAR_AHEAD_REVISIONS &&
+		   start < NEVER_REVISION && !call->ignores_floor;
+}
+
 /*
  * Checks permissions and budgets.  Local state suffices: a member that lags behind a revocation has
  * no events from after it, and cancels the watch when it catches up.
@@ -130,7 +142,7 @@ watch_refuse(const WatchStream *stream, const WatchWish *wish, Status permission
  * waits and is checked again, which also keeps the client from retrying in a tight loop.
  */
 static Status
-watch_admit(WatchStream *stream)
+watch_admit(WatchStream *stream, WatchWish *wish)
 {
 	RpcCall *call = stream->call;
 	bool is_retry = stream->retry_ns != 0;
@@ -139,7 +151,12 @@ watch_admit(WatchStream *stream)
 
 	if (call->rpc->now_ns < stream->retry_ns)
 		return RUSD_AGAIN;
-	status = snapshot_in_time(call, snapshot_that_allows(call, false, &shared));
+	status = snapshot_that_allows(call, false, &shared);
+	/* This member may only lag (WATCH-22). */
+	if (status == RUSD_OK && unlikely(is_far_ahead(call, wish->start, shared)))
+		status = snapshot_for_read(call, false, &shared);
+	status = snapshot_in_time(call, status);
+	wish->is_far_ahead = status == RUSD_OK && is_far_ahead(call, wish->start, shared);
 	if (stream->checked_root == 0)
 		stream->checked_root = call->principal.root;
 	if (status == RUSD_OK)
@@ -160,7 +177,7 @@ watch_create_one(WatchStream *stream, const Etcdserverpb__WatchCreateRequest *re
 	WatchWish wish = wish_of(request);
 	WatchAnswer answer = {.id = -1, .created = true};
 	WatchAnswer *given;
-	Status status = watch_admit(stream);
+	Status status = watch_admit(stream, &wish);
 
 	if (status != RUSD_OK && !judge_is_refusal(status) && status != RUSD_BUDGET_EXCEEDED)
 		return status;

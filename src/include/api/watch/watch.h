@@ -108,7 +108,8 @@ typedef struct WatchWish
 	int64_t id;
 	int64_t start; /* the first revision whose events are wanted; 0: only events from now on */
 	uint8_t options;
-	bool is_traced; /* Watch.bytes ends with the time of its creation */
+	bool is_traced;    /* Watch.bytes ends with the time of its creation */
+	bool is_far_ahead; /* of the cluster, so it ends as compacted (WATCH-22) */
 } WatchWish;
 
 struct Watch
@@ -156,6 +157,7 @@ typedef struct WatchBatch
 	const Watch *reader; /* the watch that has read these events; NULL: there are none */
 	int64_t position;    /* the first revision that `reader` has read */
 	int64_t end;         /* the first revision that `reader` has not read */
+	int64_t first;       /* revision of the first event in the batch */
 	int64_t last;        /* revision of the last event in the batch */
 	int64_t compacted;   /* RootState.compacted when they were read */
 	uint32_t events;     /* number of events in the batch */
@@ -286,6 +288,7 @@ struct WatchStream
 	uint64_t period_ns; /* time between two notifications of progress */
 	/* when the next notification of progress is due; UINT64_MAX: no watch wants any */
 	uint64_t tick_ns;
+	int64_t floor; /* the watch floor [rpc-35]; 0: there is none, or the client ignores it */
 	uint32_t turn; /* the latest turn in which the stream has read changes */
 	WatchStream *next_woken;
 	bool is_woken;
@@ -293,6 +296,8 @@ struct WatchStream
 	uint64_t
 		retry_ns; /* when a request that a budget has refused is checked again; 0: none waits */
 	bool has_canceled; /* the client has cancelled a watch */
+	bool has_denied;   /* it has cancelled a watch that lost its permission */
+	uint32_t denials;  /* such watches that it has yet to cancel */
 	/* After a withdrawal, the stream checks all its watches before it continues [rpc-33]. */
 	uint64_t checked_root; /* the Principal.root for which the latest check has begun */
 	Watch *unchecked;      /* this watch and all newer ones remain */
@@ -360,6 +365,8 @@ extern void watch_to_place(Watch *watch, WatchPlace place);
  * WatchPlace.  `found` is true if some of these events concerned the watch.
  */
 extern void watch_has_read(Watch *watch, bool found);
+/* Makes the stream cancel the watch as compacted, unless it is ASKED. */
+extern void watch_stop(Watch *watch);
 /* Makes the stream cancel the watch, with this reason. */
 extern void watch_deny(Watch *watch, Status reason);
 /* Makes a watch WAITING.  Call it when the watch has had all events up to WatchHub.seen. */
@@ -429,14 +436,5 @@ extern Status change_wait_begin(ChangeWait *wait, RpcCall *call, Bytes key, Byte
 extern void change_wait_again(ChangeWait *wait);
 /* Removes HOLD_SOURCE.  If nothing else holds the call, it is freed. */
 extern void change_wait_end(ChangeWait *wait);
-
-/* A watch that starts below this revision ends as compacted, since its client may know lost writes. */
-static inline int64_t
-watch_floor(const Watch *watch)
-{
-	const RpcCall *call = watch->stream->call;
-
-	return call->ignores_floor ? 0 : skip_floor(call->rpc->shm);
-}
 
 #endif /* WATCH_WATCH_H */

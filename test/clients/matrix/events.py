@@ -234,7 +234,7 @@ def auth_enable(stage):
             return
         wait_until(lambda: any(line[0] in COMPLAINTS for line in player.lines[player.mark:]), "%s is refused" % player.name)
         player.stop()
-        player.lines.append(("error", player.actor.views[0], "it is restarted with its password"))
+        player.lines += [("error", part, "it is restarted with its password") for part in (*player.actor.views, *player.actor.locks, "lease", "put")]
         # Its locks, which would otherwise last until their leases expire.
         for prefix in (player.actor.prefix, *player.actor.grants):
             stage.call("KV/DeleteRange", key=prefix.encode(), range_end=end_of(prefix))

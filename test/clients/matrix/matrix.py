@@ -25,12 +25,13 @@ def play(event: Event, server: Server, actors: list[Actor]) -> dict[str, Cell]:
     for actor in actors:
         if not actor.is_installed():
             missing(actor.name)
-    cells = {}
-    for has_user in {actor.has_user for actor in actors}:
+
+    def play_group(has_user: bool) -> dict[str, Cell]:
         with Stage(server, [actor for actor in actors if actor.has_user == has_user]) as stage:
             event.play(stage)
-            cells |= judge(stage)
-    return cells
+            return judge(stage)
+    with ThreadPoolExecutor() as pool:
+        return {name: cell for cells in pool.map(play_group, {actor.has_user for actor in actors}) for name, cell in cells.items()}
 
 
 def assert_acceptable(event: Event, ours: dict[str, Cell], etcds: dict[str, Cell]) -> None:

@@ -19,10 +19,10 @@ def script(name: str) -> str:
     return os.path.join(HERE, "python", "with_%s.py" % name)
 
 
-def patroni(name: str, column: str, python: str, needs: str = "") -> Actor:
+def patroni(name: str, python: str, **fields) -> Actor:
     """Its view is the list of members."""
-    return Actor(name, column, (python, script("patroni")), needs, locks=("leader",), early_password=True, uses_json=True, lease_key="data/members/holder",
-                 encode=lambda name, value: ("data/members/" + name, json.dumps({"state": value})))
+    return Actor(name, "Patroni", (python, script("patroni")), locks=("leader",), uses_json=True, lease_key="data/members/holder",
+                 encode=lambda name, value: ("data/members/" + name, json.dumps({"state": value})), **fields)
 
 
 ACTORS = [
@@ -30,7 +30,8 @@ ACTORS = [
           grants=("/locks/python-etcd3/",)),
     Actor("aetcd", "aetcd", (CURRENT, script("aetcd")), locks=("lock",), has_tls=False, one_endpoint=True),
     Actor("etcd3gw", "etcd3gw", (CURRENT, script("etcd3gw")), locks=("lock",), uses_json=True, one_endpoint=True, grants=("/locks/etcd3gw/",)),
-    patroni("patroni", "Patroni", os.path.join(BUILT, "patroni", "bin", "python")),
-    patroni("patroni-debian", "Patroni", DEBIAN_PYTHON, DEBIAN_PACKAGES + "patroni"),
+    patroni("patroni", os.path.join(BUILT, "patroni", "bin", "python"), early_password=True),
+    # It recognizes "authentication is not enabled" only in a field that etcd 3.6 has dropped.
+    patroni("patroni-debian", DEBIAN_PYTHON, needs=DEBIAN_PACKAGES + "patroni"),
     Actor("rusdctl", "rusdctl", (sys.executable, script("rusdctl")), locks=("lock", "elect"), early_password=True),
 ]

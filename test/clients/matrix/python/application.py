@@ -60,6 +60,8 @@ def serve(put: Callable[[str, str], object]) -> None:
 class Application:
     """A subclass supplies the library's calls, each with the client as its first argument.  None of these libraries logs in again by itself."""
 
+    failed_wait = "retry"       # a wait that consists of single calls meets an event by chance
+
     def __init__(self) -> None:
         self.current, self.connecting = None, threading.Lock()
 
@@ -114,7 +116,7 @@ class Application:
             say("error", "lease", "it has expired")
 
     def wait_for_lock(self) -> None:
-        self.persist("error", "lock", self.acquire)
+        self.persist(self.failed_wait, "lock", self.acquire)
         say("passed", "lock")
 
     def hold_lock(self) -> None:

@@ -8,6 +8,8 @@ from application import CA, CERT, DATA, KEY, PASSWORD, PREFIX, TIMEOUT_S, TTL, U
 
 
 class Etcd3(Application):
+    failed_wait = "error"
+
     def connect(self):
         return etcd3.client(URLS[0].hostname, URLS[0].port, ca_cert=CA, cert_cert=CERT, cert_key=KEY, user=USER, password=PASSWORD, timeout=TIMEOUT_S)
 

@@ -59,7 +59,6 @@ def failover(stage):
     stage.cluster.lead(members[0].name)
     stage.attach_as_users()
     stage.kill(members[0])
-    stage.cluster.wait_leader()
     stage.route(members, own=members[1])
 
 
@@ -308,7 +307,6 @@ def lost_at_shutdown(stage):
     player.puts.clear()
     await_applied(stage, player, [player.put(keys[-1], 1)])
     first.stop()
-    stage.cluster.wait_leader()
     stage.route(members, own=second)
     player.forwarder.responds.set()
     stage.answer(player, keys[-1])

@@ -46,16 +46,23 @@ def decoded(kvs):
     return {base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode() for kv in kvs}
 
 
+def pass_on_warnings(process):
+    for line in process.stderr:
+        say("retry", "watch", line)
+
+
 def keep_view():
     while True:
         found = json.loads(persist("watch", "get", DATA, "--prefix", "-w", "json"))
         view = decoded(found.get("kvs", []))
         show("watch", view)
         process = start("watch", DATA, "--prefix", "--rev=%d" % (found["header"]["revision"] + 1), "-w", "json")
+        spawn(pass_on_warnings, process)
         for line in process.stdout:
             view |= decoded(event["kv"] for event in json.loads(line)["Events"] or [])
             show("watch", view)
-        report_end("error", "watch", process)
+        say("error", "watch", "status %d" % process.wait())
+        time.sleep(1)
 
 
 def keep_lease():

@@ -60,7 +60,7 @@ write_file(const char *name, const void *bytes, size_t length)
 	int file;
 
 	(void) snprintf(path, sizeof(path), "%s/%s%s%s", folder, subdirectory,
-					*catalog_prefix(subdirectory) != '\0' ? "" : "/", name);
+					*catalog_directory(subdirectory) != '\0' ? "/" : "", name);
 	file = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
 	assert_true(file >= 0);
 	assert_int_equal(write(file, bytes, length), (ssize_t) length);

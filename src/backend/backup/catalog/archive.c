@@ -667,8 +667,9 @@ archive_open(Archive *archive)
 		archive->target = (RestoreTarget){.revision = 0};
 	if (!archive_has_target(archive) &&
 		Max(archive->index, archive->listed.wal_end) < archive->listed.last_index)
-		archive_doubt(archive, "the archive has a later backup than its WAL reaches: ",
-					  archived_name(&archive->listed.last_file, (char[PART_NAME_BYTES]){0}));
+		archive_doubt(
+			archive, "the archive has a later backup than its WAL reaches: ",
+			archived_stored_name(&archive->listed.last_file, (char[STORED_NAME_BYTES]){0}));
 	return RUSD_OK;
 }
 

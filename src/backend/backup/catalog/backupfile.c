@@ -114,7 +114,7 @@ backup_reserve(Archive *archive, const ArchivedFile *file)
 	void *mapping;
 
 	archive_close_backup(archive);
-	(void) archived_name(file, backup->name);
+	(void) archived_stored_name(file, backup->name);
 	if (file->bytes == 0)
 		return archive_fail(archive, RUSD_DAMAGED, backup->name,
 							"backup is corrupt: file is empty");
@@ -172,7 +172,7 @@ backup_meta_number(BoltFile *file, const char *name, uint64_t absent)
 uint64_t
 archive_peek_term(Archive *archive, const ArchivedFile *file)
 {
-	char name[PART_NAME_BYTES];
+	char name[STORED_NAME_BYTES];
 	PartHeader header;
 	uint64_t term = 0;
 
@@ -183,7 +183,7 @@ archive_peek_term(Archive *archive, const ArchivedFile *file)
 		archive_close_backup(archive);
 	}
 	/* A listing without details has no size to validate the header against. */
-	else if (archive_read(archive, archived_name(file, name), 0, sizeof(header), &header) ==
+	else if (archive_read(archive, archived_stored_name(file, name), 0, sizeof(header), &header) ==
 				 RUSD_OK &&
 			 part_validate_header(&header, sizeof(header) + header.records_bytes) == NULL)
 		term = term_untagged(header.last_term);

@@ -81,16 +81,33 @@ archived_unfinished_index(const char *name)
 	return strtoull(name + is_hidden, NULL, 16);
 }
 
+/* An archive has few prefixes, so each is kept once, and files can be copied freely. */
+static const char *
+archived_keep_prefix(const char *prefix)
+{
+	static char **kept;
+	static uint32_t count;
+
+	for (uint32_t i = 0; i < count; i++)
+		if (strcmp(kept[i], prefix) == 0)
+			return kept[i];
+	Check(catalog_grow(&kept, count, sizeof(*kept)) && (kept[count] = strdup(prefix)) != NULL);
+	return kept[count++];
+}
+
 static bool
 archived_add(void *files, const StorageEntry *listed)
 {
 	ArchivedFiles *found = files;
 	StorageEntry *entry = &(StorageEntry){listed->name, listed->bytes, listed->stored_ns};
+	CatalogHistory history;
+	bool is_prefixed = catalog_parse_prefix(entry->name, &history, &(Replaced){0});
 	ArchivedFile file;
 
-	if (strncmp(entry->name, found->prefix, strlen(found->prefix)) != 0)
+	found->has_prefixed |= is_prefixed;
+	if (is_prefixed ? history.id != found->prefixed_id : found->omits_unprefixed)
 		return true;
-	entry->name += strlen(found->prefix);
+	entry->name += strlen(history.name);
 	if (strncmp(entry->name, ARCHIVE_REFUSED, strlen(ARCHIVE_REFUSED)) == 0 &&
 		entry->stored_ns >= found->refused_ns)
 	{
@@ -103,11 +120,10 @@ archived_add(void *files, const StorageEntry *listed)
 	if (!archived_parse(entry, &file))
 	{
 		found->has_wrapped |= archived_is_wrapped(entry->name);
-		found->has_prefixed |=
-			catalog_parse_prefix(entry->name, &(CatalogHistory){0}, &(Replaced){0});
 		found->has_unfinished |= archived_unfinished_index(entry->name) != 0;
 		return true;
 	}
+	file.prefix = is_prefixed ? archived_keep_prefix(history.name) : NULL;
 	if (!file.is_backup)
 		found->wal_end = Max(found->wal_end, file.last_index);
 	if (file.last_index >= found->last_index + file.is_backup)
@@ -128,12 +144,17 @@ archived_add(void *files, const StorageEntry *listed)
 bool
 archived_list(Storage *storage, const char *directory, ArchivedFiles *found)
 {
+	CatalogHistory history;
 	bool good;
 
 	if (found->parts_max == 0)
 		found->parts_max = ARCHIVED_PARTS_MAX;
-	found->prefix = catalog_prefix(directory);
-	good = storage_list(storage, directory + strlen(found->prefix), archived_add, found);
+	if (catalog_parse_prefix(directory, &history, &(Replaced){0}))
+	{
+		found->prefixed_id = history.id;
+		found->omits_unprefixed = history.id != storage->unprefixed_id;
+	}
+	good = storage_list(storage, catalog_directory(directory), archived_add, found);
 	archived_trim(found);
 	return good;
 }
@@ -148,19 +169,25 @@ archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES])
 	return name;
 }
 
+const char *
+archived_stored_name(const ArchivedFile *file, char name[STORED_NAME_BYTES])
+{
+	(void) archived_name(file, stpcpy(name, file->prefix != NULL ? file->prefix : ""));
+	return name;
+}
+
 char *
-archived_names(const char *prefix, const ArchivedFile *files, uint32_t count,
+archived_names(const ArchivedFile *files, uint32_t count,
 			   bool (*is_chosen)(const ArchivedFile *file, const void *arg), const void *arg)
 {
-	char *names = calloc((size_t) count + 1, strlen(prefix) + PART_NAME_BYTES);
+	char *names = calloc((size_t) count + 1, STORED_NAME_BYTES);
 	char *end = names;
 
 	for (uint32_t i = 0; i < count && names != NULL; i++)
 	{
 		if (!is_chosen(&files[i], arg))
 			continue;
-		end = stpcpy(end, prefix);
-		end += strlen(archived_name(&files[i], end));
+		end += strlen(archived_stored_name(&files[i], end));
 		*end++ = '\n';
 	}
 	return names;
@@ -305,7 +332,7 @@ archived_remove_before(Storage *storage, const char *directory, const ArchivedFi
 
 	for (uint32_t i = 0; i < listed->count && good; i += REMOVE_BATCH)
 	{
-		char *names = archived_names("", listed->files + i, Min(listed->count - i, REMOVE_BATCH),
+		char *names = archived_names(listed->files + i, Min(listed->count - i, REMOVE_BATCH),
 									 archived_is_expired, &(Expiry){start, listed->wal_end});
 
 		good = names != NULL ? storage_remove(storage, directory, names)

@@ -72,9 +72,9 @@ catalog_parse_prefix(const char *name, CatalogHistory *history, Replaced *replac
 }
 
 const char *
-catalog_prefix(const char *name)
+catalog_directory(const char *name)
 {
-	return strchr(name, '_') != NULL ? name : "";
+	return strchr(name, '_') != NULL ? "" : name;
 }
 
 bool

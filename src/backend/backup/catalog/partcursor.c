@@ -22,9 +22,12 @@
 Status
 archive_fail(Archive *archive, Status status, const char *name, const char *format, ...)
 {
-	size_t length = (size_t) snprintf(
-		archive->message, sizeof(archive->message), "%.250s%s%.60s: ", archive->location,
-		*name != '\0' && *catalog_prefix(archive->history) == '\0' ? "/" : "", name);
+	/* The location has no prefix, because each file has its own. */
+	const char *shown =
+		*name == '\0' && *catalog_directory(archive->history) == '\0' ? archive->history : name;
+	size_t length =
+		(size_t) snprintf(archive->message, sizeof(archive->message),
+						  "%.250s%s%.160s: ", archive->location, *shown != '\0' ? "/" : "", shown);
 	va_list arguments;
 
 	archive->needs_later_version = false;
@@ -51,11 +54,8 @@ archive_get(Archive *archive, const char *name, uint64_t offset, uint64_t bytes,
 			void *arg)
 {
 	Storage *storage = archive->catalog->storage;
-	const char *prefix = catalog_prefix(archive->history);
-	char stored[CATALOG_NAME_BYTES + PART_NAME_BYTES];
 
-	(void) snprintf(stored, sizeof(stored), "%s%s", prefix, name);
-	if (storage_get(storage, archive->history + strlen(prefix), stored, offset, bytes, sink, arg))
+	if (storage_get(storage, catalog_directory(archive->history), name, offset, bytes, sink, arg))
 		return RUSD_OK;
 	return archive_fail(archive, RUSD_IO, name, "file is unreadable: %s", storage->message);
 }
@@ -85,17 +85,16 @@ part_load(Archive *archive, const ArchivedFile *file, bool is_whole, bool is_pre
 {
 	uint64_t bytes = is_whole ? file->bytes : Min(file->bytes, sizeof(PartHeader));
 	Storage batch = storage_directory(archive->scratch);
-	char stored[CATALOG_NAME_BYTES + PART_NAME_BYTES];
-	char *name = stpcpy(stored, catalog_prefix(archive->history));
+	char name[STORED_NAME_BYTES];
 	const char *fault;
 	Status status;
 
-	(void) archived_name(file, name);
+	(void) archived_stored_name(file, name);
 	*part = malloc(Max(bytes, sizeof(PartHeader)));
 	if (*part == NULL)
 		return archive_fail(archive, RUSD_NO_MEMORY, name, "out of memory");
 	if (is_prefetched &&
-		storage_get(&batch, "", stored, 0, bytes, append_to_buffer, &(void *){*part}) &&
+		storage_get(&batch, "", name, 0, bytes, append_to_buffer, &(void *){*part}) &&
 		part_fault(file, *part, is_whole) == NULL)
 		return RUSD_OK;
 	status = archive_read(archive, name, 0, bytes, *part);
@@ -142,13 +141,12 @@ cursor_prefetches(const ArchivedFile *file, const void *arg)
 static void
 cursor_remove_batch(PartCursor *cursor)
 {
-	char name[PART_NAME_BYTES], path[PATH_MAX];
+	char name[STORED_NAME_BYTES], path[PATH_MAX];
 
 	for (uint32_t i = cursor->batch_begin; i < cursor->batch_end; i++)
 	{
-		(void) snprintf(path, sizeof(path), "%s/%s%s", cursor->archive->scratch,
-						catalog_prefix(cursor->archive->history),
-						archived_name(&cursor->listed->files[i], name));
+		(void) snprintf(path, sizeof(path), "%s/%s", cursor->archive->scratch,
+						archived_stored_name(&cursor->listed->files[i], name));
 		(void) unlink(path);
 	}
 	cursor->batch_begin = cursor->batch_end = 0;
@@ -158,7 +156,6 @@ static void
 cursor_fetch_batch(PartCursor *cursor)
 {
 	const Archive *archive = cursor->archive;
-	const char *prefix = catalog_prefix(archive->history);
 	uint32_t begin = cursor->position - 1, count = 0;
 	uint64_t bytes = 0;
 	char *names;
@@ -172,10 +169,10 @@ cursor_fetch_batch(PartCursor *cursor)
 	}
 	cursor->batch_begin = begin;
 	cursor->batch_end = begin + count;
-	names = archived_names(prefix, cursor->part, count, cursor_prefetches, cursor);
+	names = archived_names(cursor->part, count, cursor_prefetches, cursor);
 	if (names != NULL)
-		(void) storage_download(archive->catalog->storage, archive->history + strlen(prefix), names,
-								archive->scratch);
+		(void) storage_download(archive->catalog->storage, catalog_directory(archive->history),
+								names, archive->scratch);
 	free(names);
 }
 

@@ -19,7 +19,7 @@ archive_set_location(Archive *archive, const char *name)
 	/* A remote path may contain credentials. */
 	(void) snprintf(archive->location, sizeof(archive->location), "%s%s%s",
 					storage_is_remote(storage) ? "archive" : storage->path,
-					*name != '\0' ? "/" : "", name);
+					*catalog_directory(name) != '\0' ? "/" : "", catalog_directory(name));
 }
 
 Status

@@ -40,14 +40,14 @@ advise_target(Archive *archive, Status status)
 }
 
 static Status
-replay_check_part(const PartReplay *replay, const PartHeader *part)
+replay_check_part(const PartReplay *replay, const ArchivedFile *file, const PartHeader *part)
 {
 	Archive *archive = replay->archive;
 	const PartHeader *furthest = replay->furthest;
-	char name[PART_NAME_BYTES], other[PART_NAME_BYTES];
+	char name[STORED_NAME_BYTES], other[PART_NAME_BYTES];
 	uint64_t term = archive->term;
 
-	part_name(name, part->first_index, part->last_index);
+	(void) archived_stored_name(file, name);
 	if (part->cluster_id != archive->cluster_id)
 		return archive_fail(archive, RUSD_DAMAGED, name,
 							"file belongs to cluster %" PRIx64 ", the backup to %" PRIx64,
@@ -158,7 +158,7 @@ replay_part(PartReplay *replay, PartCursor *cursor)
 		replay->fault_index = Max(replay->fault_index, cursor->part->last_index);
 		return RUSD_OK;
 	}
-	status = replay_check_part(replay, part);
+	status = replay_check_part(replay, cursor->part, part);
 	for (const WalRecordHeader *record = part_first(part);
 		 record != NULL && status == RUSD_OK && !replay->is_done; record = part_next(part, record))
 		if (record->index > replay->read_index)

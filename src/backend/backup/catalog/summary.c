@@ -189,15 +189,20 @@ static Status
 count_parts(Summary *summary, Archive *archive, Cover *cover, bool *is_small)
 {
 	PartCursor cursor = {.archive = archive};
-	uint64_t count = 0, bytes = 0, covered_index = cover->part_index;
+	uint64_t count = 0, bytes = 0, covered_index = cover->part_index, end = 0;
 	Status status;
 
 	for (; (status = part_cursor_next(&cursor)) == RUSD_OK; count++)
 	{
+		/* Members with different prefixes each store a copy. */
+		bool counts = cursor.part->last_index < covered_index &&
+					  (cursor.part->prefix == NULL || cursor.part->last_index != end);
+
+		end = cursor.part->last_index;
 		bytes += cursor.part->bytes;
-		cover->part_index = Min(cover->part_index, cursor.part->last_index);
-		summary->part_count += cursor.part->last_index < covered_index;
-		summary->bytes += cursor.part->last_index < covered_index ? cursor.part->bytes : 0;
+		cover->part_index = Min(cover->part_index, end);
+		summary->part_count += counts;
+		summary->bytes += counts ? cursor.part->bytes : 0;
 	}
 	part_cursor_close(&cursor);
 	*is_small = count <= SMALL_WAL_PARTS && bytes <= SMALL_WAL_BYTES;
@@ -207,18 +212,20 @@ count_parts(Summary *summary, Archive *archive, Cover *cover, bool *is_small)
 static void
 add_backups(Summary *summary, Archive *archive, const char *directory, Cover *cover, bool reads_all)
 {
-	uint64_t covered_index = cover->backup_index;
+	uint64_t covered_index = cover->backup_index, end = UINT64_MAX;
 
 	for (uint32_t i = 0; i < archive->listed.count; i++)
 	{
 		const ArchivedFile *file = &archive->listed.files[i];
-		char name[PART_NAME_BYTES];
+		char name[STORED_NAME_BYTES];
+		bool counts = file->last_index < covered_index && file->last_index != end;
 		Status status = RUSD_OK;
 
 		if (!file->is_backup)
 			continue;
+		end = file->last_index;
 		if (!archived_is_whole_backup(file))
-			status = archive_fail(archive, RUSD_DAMAGED, archived_name(file, name),
+			status = archive_fail(archive, RUSD_DAMAGED, archived_stored_name(file, name),
 								  "backup is corrupt: file is truncated");
 		else if (archive->cluster_id == 0 || file->last_index > archive->reached_index)
 		{
@@ -231,8 +238,8 @@ add_backups(Summary *summary, Archive *archive, const char *directory, Cover *co
 			(status != RUSD_NOT_FOUND || cover->end_index < archive->listed.last_index))
 			summary_fault(summary, archive, status);
 		cover->backup_index = Min(cover->backup_index, file->last_index);
-		summary->backup_count += file->last_index < covered_index;
-		summary->bytes += file->last_index < covered_index ? file->bytes : 0;
+		summary->backup_count += counts;
+		summary->bytes += counts ? file->bytes : 0;
 		summary->last_backup_ns = Max(summary->last_backup_ns, file->stored_ns);
 	}
 }
@@ -248,7 +255,7 @@ add_directory(Summary *summary, const char *directory, Cover *cover)
 
 	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
 	(void) snprintf(archive.location, sizeof(archive.location), "archive%s%s",
-					*directory != '\0' ? "/" : "", directory);
+					*catalog_directory(directory) != '\0' ? "/" : "", catalog_directory(directory));
 	status = archive_list(&archive);
 	if (status == RUSD_OK && archive.listed.count == 0 && archive.listed.has_wrapped)
 		status =

@@ -167,6 +167,15 @@ is_left_behind(Catalog *catalog, const CatalogHistory *history)
 	return false;
 }
 
+/* As after a restore with a new token.  A clone that the running cluster has seen does not count. */
+static bool
+has_successor(Catalog *catalog, CatalogHistory *history)
+{
+	CatalogHistory *replacer = lineage_replacer(catalog, history, BY_OTHER_TOKEN);
+
+	return replacer != NULL && !has_outlived(catalog, history, replacer);
+}
+
 bool
 lineage_adopt_token(Catalog *catalog)
 {
@@ -178,7 +187,8 @@ lineage_adopt_token(Catalog *catalog)
 	{
 		catalog->token = history->token;
 		(void) lineage_mark_current(catalog);
-		if (!history->is_current || is_left_behind(catalog, history))
+		if (!history->is_current || has_successor(catalog, history) ||
+			is_left_behind(catalog, history))
 			continue;
 		is_one = found == NULL || (found->id == history->id &&
 								   directories_match(catalog, found, history) != LOGS_DIFFER);

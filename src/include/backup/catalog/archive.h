@@ -49,7 +49,7 @@ typedef struct BackupFile
 	BoltPager pager;
 	BoltFile bolt;
 	Archive *archive;
-	char name[PART_NAME_BYTES];
+	char name[STORED_NAME_BYTES];
 	struct BackupBlock *blocks;
 	uint64_t released; /* blocks that the walk over the keys has left behind */
 	bool is_verified;
@@ -75,7 +75,7 @@ struct Archive
 	uint32_t parts_max; /* see ArchivedFiles */
 
 	/* Set by archive_open(). */
-	char history[CATALOG_NAME_BYTES]; /* the subdirectory, or "" */
+	char history[CATALOG_NAME_BYTES]; /* the subdirectory or prefix, or "" */
 	char location[PATH_MAX];          /* for messages */
 	ArchivedFiles listed;             /* all backups, and the newest parts */
 	BackupFile backup;                /* unless the caller has set `file` */

@@ -12,6 +12,8 @@
 
 /* A listing keeps at most this many parts, so that memory does not depend on the archive. */
 #define ARCHIVED_PARTS_MAX 32768
+#define CATALOG_NAME_BYTES 112
+#define STORED_NAME_BYTES (CATALOG_NAME_BYTES + PART_NAME_BYTES)
 
 typedef struct ArchivedFile
 {
@@ -20,6 +22,7 @@ typedef struct ArchivedFile
 	bool is_backup;
 	uint64_t bytes;
 	uint64_t stored_ns;
+	const char *prefix; /* see COMMAND_TOKEN; NULL, or valid until the process exits */
 } ArchivedFile;
 
 /* The caller zeroes it, may set the first three fields, and frees `files`. */
@@ -29,7 +32,9 @@ typedef struct ArchivedFiles
 	bool prefers_newest; /* of too many parts; else the oldest are kept */
 	uint32_t parts_max;  /* 0: ARCHIVED_PARTS_MAX */
 
-	const char *prefix;  /* during the listing; see catalog_prefix() */
+	uint64_t prefixed_id; /* the history whose prefixes are listed, or 0 */
+	bool omits_unprefixed;
+
 	ArchivedFile *files; /* all backups and the kept parts, sorted by first and last index */
 	uint32_t count;
 	uint32_t part_count;
@@ -54,9 +59,11 @@ extern bool archived_is_wrapped(const char *name);
 #define ARCHIVE_IS_WRAPPED                                                                         \
 	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them"
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
+/* Omits the prefix. */
 extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
-/* Returns the names of the chosen files, one per line, or NULL.  The caller frees them. */
-extern char *archived_names(const char *prefix, const ArchivedFile *files, uint32_t count,
+extern const char *archived_stored_name(const ArchivedFile *file, char name[STORED_NAME_BYTES]);
+/* Returns the stored names of the chosen files, one per line, or NULL.  The caller frees them. */
+extern char *archived_names(const ArchivedFile *files, uint32_t count,
 							bool (*is_chosen)(const ArchivedFile *file, const void *arg),
 							const void *arg);
 

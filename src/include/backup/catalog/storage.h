@@ -20,6 +20,8 @@ typedef struct Storage
 	uint64_t writer_id;  /* makes this writer's temporary names unique */
 	uint32_t timeout_s;  /* ends a silent rclone, unless it uploads data; 0 means 300 */
 	bool skips_details;  /* a listing may omit the size and time of parts, if that is cheaper */
+	uint64_t
+		unprefixed_id; /* the history that also has the files without a prefix; see COMMAND_TOKEN */
 	char message[400];
 } Storage;
 

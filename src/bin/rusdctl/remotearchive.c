@@ -175,6 +175,12 @@ remote_archive_select(const Archive *archive, Storage *storage, const char *flag
 	if (catalog->is_incomplete)
 		ctl_fail(EXIT_ERROR, "could not read %s: %s", flag, printable(storage->message));
 	archive_show_histories(archive);
+	/* The token of a restore is the new cluster's, which must not be that of an archived one. */
+	if (archive->purpose == PURPOSE_MANUAL)
+		ctl_fail(EXIT_ERROR,
+				 "%s has clusters with different tokens: add the directory of one current history "
+				 "to the path",
+				 flag);
 	ctl_fail(EXIT_ERROR, "%s has %s: set %s, or add the directory of one history to the path", flag,
 			 token == NULL ? "clusters with different tokens" : "no history with this token",
 			 token == NULL ? "--initial-cluster-token" : "another --initial-cluster-token");

@@ -95,7 +95,7 @@ archived_keep_prefix(const char *prefix)
 	return kept[count++];
 }
 
-static bool
+bool
 archived_add(void *files, const StorageEntry *listed)
 {
 	ArchivedFiles *found = files;
@@ -141,11 +141,10 @@ archived_add(void *files, const StorageEntry *listed)
 	return true;
 }
 
-bool
-archived_list(Storage *storage, const char *directory, ArchivedFiles *found)
+void
+archived_begin(const Storage *storage, const char *directory, ArchivedFiles *found)
 {
 	CatalogHistory history;
-	bool good;
 
 	if (found->parts_max == 0)
 		found->parts_max = ARCHIVED_PARTS_MAX;
@@ -154,6 +153,14 @@ archived_list(Storage *storage, const char *directory, ArchivedFiles *found)
 		found->prefixed_id = history.id;
 		found->omits_unprefixed = history.id != storage->unprefixed_id;
 	}
+}
+
+bool
+archived_list(Storage *storage, const char *directory, ArchivedFiles *found)
+{
+	bool good;
+
+	archived_begin(storage, directory, found);
 	good = storage_list(storage, catalog_directory(directory), archived_add, found);
 	archived_trim(found);
 	return good;

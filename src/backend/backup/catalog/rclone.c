@@ -560,6 +560,14 @@ rclone_list(Storage *storage, const char *directory, StorageVisitor *visit, void
 			rclone_check_password(storage, count == 0, &top));
 }
 
+static bool
+rclone_list_all(Storage *storage, StorageVisitor *visit, void *arg)
+{
+	char path[PATH_MAX];
+
+	return rclone_lsf(storage, rclone_path(storage, "", "", path), NULL, true, visit, arg) >= 0;
+}
+
 /* ---- files ---- */
 
 static bool
@@ -706,6 +714,7 @@ Storage
 storage_remote(const char *program, const char *path)
 {
 	static const StorageOps ops = {.list = rclone_list,
+								   .list_all = rclone_list_all,
 								   .get = rclone_get,
 								   .download = rclone_download,
 								   .put = rclone_put,

@@ -15,6 +15,8 @@
 typedef struct StorageOps
 {
 	bool (*list)(Storage *storage, const char *directory, StorageVisitor *visit, void *arg);
+	/* Optional.  Streams the files of all directories at once, as DIRECTORY/NAME. */
+	bool (*list_all)(Storage *storage, StorageVisitor *visit, void *arg);
 	/* Streams up to `bytes` of each file that exists. */
 	bool (*get)(Storage *storage, const char *directory, const char *names, uint64_t offset,
 				uint64_t bytes, StorageSink *sink, void *arg);

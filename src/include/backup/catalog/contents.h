@@ -59,6 +59,9 @@ extern bool archived_is_wrapped(const char *name);
 #define ARCHIVE_IS_WRAPPED                                                                         \
 	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them"
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
+/* The steps of that, for a caller that lists the storage itself.  archived_add() is a StorageVisitor. */
+extern void archived_begin(const Storage *storage, const char *directory, ArchivedFiles *found);
+extern bool archived_add(void *found, const StorageEntry *entry);
 /* Omits the prefix. */
 extern const char *archived_name(const ArchivedFile *file, char name[PART_NAME_BYTES]);
 extern const char *archived_stored_name(const ArchivedFile *file, char name[STORED_NAME_BYTES]);

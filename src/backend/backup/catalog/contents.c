@@ -229,41 +229,17 @@ archived_reach(const ArchivedFiles *listed, uint64_t index)
 
 /* ---- retention ---- */
 
-typedef struct BackupDigest
-{
-	Digest *digest;
-	uint64_t left; /* before the stored digest */
-	uint8_t stored[BOLT_DIGEST_BYTES];
-	size_t stored_bytes;
-} BackupDigest;
-
-static bool
-archived_digest_add(void *arg, const uint8_t *data, size_t length)
-{
-	BackupDigest *sum = arg;
-	size_t covered = Min(length, sum->left);
-
-	Check(length - covered <= sizeof(sum->stored) - sum->stored_bytes);
-	digest_add(sum->digest, data, covered);
-	sum->left -= covered;
-	memcpy(sum->stored + sum->stored_bytes, data + covered, length - covered);
-	sum->stored_bytes += length - covered;
-	return true;
-}
-
 static bool
 archived_is_intact(Storage *storage, const char *directory, const ArchivedFile *file)
 {
-	BackupDigest sum = {.digest = digest_begin(), .left = file->bytes - BOLT_DIGEST_BYTES};
-	uint8_t computed[BOLT_DIGEST_BYTES];
+	DigestCheck check = {.digest = digest_begin(), .bytes = file->bytes - BOLT_DIGEST_BYTES};
 	char name[PART_NAME_BYTES];
 	bool is_read;
 
-	Check(sum.digest != NULL);
+	Check(check.digest != NULL);
 	is_read = storage_get(storage, directory, archived_name(file, name), 0, file->bytes,
-						  archived_digest_add, &sum);
-	digest_end(sum.digest, computed);
-	if (is_read && memcmp(computed, sum.stored, sizeof(computed)) == 0)
+						  digest_check_add, &check);
+	if (digest_check_end(&check))
 		return true;
 	log_warn("an archived backup is corrupt or unreadable: keeping the older ones",
 			 LOG_TEXT("file", name),

@@ -36,40 +36,43 @@ digest_end(Digest *digest, uint8_t *out)
 	EVP_MD_CTX_free((EVP_MD_CTX *) digest);
 }
 
-/* A pipe returns short reads. */
-static bool
-digest_read_fully(int file, uint8_t *piece, size_t length)
+bool
+digest_check_add(void *arg, const uint8_t *data, size_t length)
 {
-	while (length > 0)
-	{
-		ssize_t got = read(file, piece, length);
+	DigestCheck *check = arg;
+	size_t covered = Min(length, check->bytes - Min(check->bytes, check->offset));
 
-		if (got == 0 || (got < 0 && errno != EINTR))
-			return false;
-		piece += Max(got, 0);
-		length -= (size_t) Max(got, 0);
-	}
+	if (check->offset + length > check->bytes + sizeof(check->stored))
+		return false;
+	digest_add(check->digest, data, covered);
+	if (covered < length)
+		memcpy(check->stored + (check->offset + covered - check->bytes), data + covered,
+			   length - covered);
+	check->offset += length;
 	return true;
+}
+
+bool
+digest_check_end(DigestCheck *check)
+{
+	uint8_t found[BOLT_DIGEST_BYTES];
+
+	digest_end(check->digest, found);
+	return check->offset == check->bytes + sizeof(found) &&
+		   memcmp(found, check->stored, sizeof(found)) == 0;
 }
 
 bool
 digest_follows(int file, uint64_t bytes)
 {
-	uint8_t piece[32 * 1024], found[BOLT_DIGEST_BYTES];
-	Digest *digest = digest_begin();
+	DigestCheck check = {.digest = digest_begin(), .bytes = bytes};
+	uint8_t piece[32 * 1024];
+	ssize_t got;
 
-	if (digest == NULL)
+	if (check.digest == NULL)
 		return false;
-	while (bytes > 0)
-	{
-		size_t length = Min(bytes, sizeof(piece));
-
-		if (!digest_read_fully(file, piece, length))
-			break;
-		digest_add(digest, piece, length);
-		bytes -= length;
-	}
-	digest_end(digest, found);
-	return bytes == 0 && digest_read_fully(file, piece, sizeof(found)) &&
-		   memcmp(piece, found, sizeof(found)) == 0;
+	do
+		got = read(file, piece, Min(bytes + BOLT_DIGEST_BYTES - check.offset, sizeof(piece)));
+	while (got > 0 ? digest_check_add(&check, piece, (size_t) got) : got < 0 && errno == EINTR);
+	return digest_check_end(&check);
 }

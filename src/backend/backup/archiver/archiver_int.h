@@ -51,6 +51,7 @@ typedef struct ArchiveKind
 	uint32_t batch_parts;    /* the limit for one copy */
 	uint32_t check_timeouts; /* a check is due after this many --archive-timeouts */
 	uint32_t repair_s;       /* the longest pause between backups that replace lost files */
+	uint32_t scrub_bytes;    /* the credit that each check adds; see Scrub */
 	bool has_histories;      /* each in its own directory, which must have a backup */
 	bool saves_requests;     /* followers leave uploads to the leader */
 } ArchiveKind;
@@ -197,6 +198,21 @@ typedef struct RecoveryPoint
 	uint64_t wall_ms;
 } RecoveryPoint;
 
+/* A part costs its size, but at least this, for its requests. */
+#define SCRUB_PART_COST (64 * 1024)
+#define SCRUB_CREDIT_MAX (16 * 1024 * 1024)
+
+/* The rotation through the parts after the newest backup.  A token bucket bounds its reads. */
+typedef struct Scrub
+{
+	ArchivedFile next;      /* the round continues with this part, or a later one */
+	uint64_t end_index;     /* of the round */
+	uint64_t suspect_index; /* the end of the last request that has failed */
+	int64_t credit;         /* in bytes; a large part overdraws it */
+	uint32_t failures;      /* to verify `next` */
+	uint32_t rounds;        /* finished ones */
+} Scrub;
+
 /* What this member knows of the files in its history's directory. */
 typedef struct Chain
 {
@@ -222,6 +238,7 @@ typedef struct Chain
 	uint32_t unread_parts;              /* the same, for staged parts that were there already */
 	PartHeader recent[BATCH_PARTS_MAX]; /* stored parts that are yet to be read back */
 	uint32_t recent_count;
+	Scrub scrub;
 } Chain;
 
 /* chain.c */

@@ -4,7 +4,7 @@
  *
  * A copy or rollback of a data directory keeps all IDs, so the entries themselves are compared.  By
  * Raft's log matching property, an index and its tagged term identify everything up to that entry.
- * A part's header has both, and a checksum of its content, so only headers are read.
+ * A part's header has both, and a checksum of its content, so only headers are compared.
  *
  * src/backend/backup/archiver/chain.c
  */
@@ -272,7 +272,7 @@ chain_compare_parts(Destination *place, const Heads *heads, ArchivedFiles *liste
 
 /* `base` is the newest backup if it is usable, and else empty. */
 static void
-chain_measure(const Destination *place, const ArchivedFiles *listed, ArchivedFile base)
+chain_measure(Destination *place, const ArchivedFiles *listed, ArchivedFile base)
 {
 	Chain *chain = &place->view->chain;
 	uint64_t bytes = 0;
@@ -287,7 +287,8 @@ chain_measure(const Destination *place, const ArchivedFiles *listed, ArchivedFil
 		bytes += listed->files[i].last_index > base.last_index ? listed->files[i].bytes : 0;
 	}
 	chain->replay_bytes = Max(chain->replay_bytes, bytes);
-	chain->reach = base.last_index == 0 ? 0 : archived_reach(listed, base.last_index);
+	chain->reach = base.last_index == 0 ? 0 : scrub_parts(place, listed, base.last_index);
+	chain->reach = Min(chain->reach, archived_reach(listed, base.last_index));
 	chain->has_gap = chain->reach < Max(place->sent_index, 1);
 }
 

@@ -112,6 +112,9 @@ destination_check(Destination *place)
 	SendResult result;
 	Catalog catalog;
 
+	if (view->chain.is_own)
+		view->chain.scrub.credit =
+			Min(view->chain.scrub.credit + place->settings->kind->scrub_bytes, SCRUB_CREDIT_MAX);
 	if (destination_is_flat(place))
 		return destination_examine(place);
 	view->pause_ns = place->is_held ? 0 : NS_PER_S;

@@ -8,6 +8,7 @@ SERVER_OBJS += src/backend/backup/archiver/owner.o
 SERVER_OBJS += src/backend/backup/archiver/parts.o
 SERVER_OBJS += src/backend/backup/archiver/queue.o
 SERVER_OBJS += src/backend/backup/archiver/schedule.o
+SERVER_OBJS += src/backend/backup/archiver/scrub.o
 SERVER_OBJS += src/backend/backup/archiver/sending.o
 SERVER_OBJS += src/backend/backup/archiver/position.o
 SERVER_OBJS += src/backend/backup/archiver/status.o

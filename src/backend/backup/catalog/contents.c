@@ -32,7 +32,7 @@ catalog_grow(void *list, uint32_t count, size_t size)
 
 /* ---- listing ---- */
 
-static int
+int
 archived_compare(const void *a, const void *b)
 {
 	const ArchivedFile *left = a;

@@ -83,6 +83,30 @@ backup_parse(const char *name, uint64_t *index)
 	return strcmp(name, canonical) == 0;
 }
 
+/* ---- streams ---- */
+
+bool
+part_stream_add(PartStream *stream, Bytes *rest)
+{
+	const PartHeader *header = &stream->header;
+	bool is_header = stream->offset < sizeof(*header);
+	size_t piece =
+		Min(rest->length, is_header ? sizeof(*header) - stream->offset
+									: header->records_bytes - (stream->offset - sizeof(*header)));
+
+	if (is_header)
+		memcpy((uint8_t *) &stream->header + stream->offset, rest->data, piece);
+	stream->crc = is_header ? 0 : crc32c(stream->crc, rest->data, piece);
+	stream->offset += piece;
+	*rest = (Bytes){rest->data + piece, rest->length - piece};
+	if (stream->offset < sizeof(*header) ||
+		stream->offset - sizeof(*header) < header->records_bytes)
+		return false;
+	stream->offset = 0;
+	return part_validate_header(header, sizeof(*header) + header->records_bytes) == NULL &&
+		   stream->crc == header->records_crc;
+}
+
 /* ---- building ---- */
 
 void

@@ -76,7 +76,7 @@ struct Archive
 
 	/* Set by archive_open(). */
 	char history[CATALOG_NAME_BYTES]; /* the subdirectory or prefix, or "" */
-	char location[PATH_MAX];          /* for messages */
+	char location[1024];              /* for messages */
 	ArchivedFiles listed;             /* all backups, and the newest parts */
 	BackupFile backup;                /* unless the caller has set `file` */
 	uint64_t index, term, cluster_id; /* of the backup's last entry */

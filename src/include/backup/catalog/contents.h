@@ -58,6 +58,8 @@ extern bool archived_parse(const StorageEntry *entry, ArchivedFile *file);
 extern bool archived_is_wrapped(const char *name);
 #define ARCHIVE_IS_WRAPPED                                                                         \
 	"it has entries that look encrypted or wrapped: use the rclone remote that wrote them"
+/* The order of a listing, for qsort(). */
+extern int archived_compare(const void *a, const void *b);
 extern bool archived_list(Storage *storage, const char *directory, ArchivedFiles *found);
 /* The steps of that, for a caller that lists the storage itself.  archived_add() is a StorageVisitor. */
 extern void archived_begin(const Storage *storage, const char *directory, ArchivedFiles *found);

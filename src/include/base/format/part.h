@@ -67,6 +67,17 @@ extern const char *part_validate(Bytes bytes);
 /* Like part_validate(), but checks only the header and the length of the file, which is fast. */
 extern const char *part_validate_header(const PartHeader *header, size_t length);
 
+/* Verifies concatenated parts by their checksums, in constant memory.  Starts zeroed. */
+typedef struct PartStream
+{
+	PartHeader header;
+	uint64_t offset; /* in the current part */
+	uint32_t crc;
+} PartStream;
+
+/* Consumes a piece of *rest.  Returns true if that completes an intact part with stream->header. */
+extern bool part_stream_add(PartStream *stream, Bytes *rest);
+
 /* The part must have passed part_validate().  Both return NULL after the last record. */
 extern const WalRecordHeader *part_first(const PartHeader *header);
 extern const WalRecordHeader *part_next(const PartHeader *header, const WalRecordHeader *record);

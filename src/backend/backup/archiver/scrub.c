@@ -1,0 +1,113 @@
+/*
+ * scrub.c
+ *	  Reads the parts after the newest backup in rotation, and verifies their checksums [archive-22].
+ *
+ * src/backend/backup/archiver/scrub.c
+ */
+#include "rusd.h"
+
+#include "destination_int.h"
+
+/* rclone omits a file whose lookup has failed, so a part must stay away for this many checks. */
+#define FAILURES_MAX 6
+/* Exceeds any part, and overflows no range request. */
+#define READ_BYTES_MAX (UINT64_C(1) << 32)
+
+/* One request, whose parts arrive concatenated and in any order. */
+typedef struct ScrubBatch
+{
+	char names[SCRUB_CREDIT_MAX / SCRUB_PART_COST * PART_NAME_BYTES];
+	ArchivedFile last;
+	uint32_t count;
+	uint64_t missing; /* the sum of the indexes in the names that have not arrived intact */
+	uint64_t bytes;
+	PartStream stream;
+} ScrubBatch;
+
+static bool
+scrub_add(void *arg, const uint8_t *data, size_t length)
+{
+	ScrubBatch *batch = arg;
+
+	batch->bytes += length;
+	for (Bytes rest = {data, length}; rest.length > 0;)
+		if (part_stream_add(&batch->stream, &rest))
+			batch->missing -= batch->stream.header.first_index + batch->stream.header.last_index;
+	return true;
+}
+
+/* The parts of a failed batch are read one by one, and so are those of unknown size. */
+static void
+scrub_choose(const Scrub *scrub, const ArchivedFiles *listed, uint64_t base, ScrubBatch *batch)
+{
+	int64_t credit = scrub->credit;
+
+	for (uint32_t i = 0; i < listed->count && credit > 0; i++)
+	{
+		const ArchivedFile *file = &listed->files[i];
+
+		if (file->is_backup || archived_compare(file, &scrub->next) < 0 ||
+			file->last_index <= base || file->last_index > scrub->end_index)
+			continue;
+		(void) strcat(strcat(batch->names, archived_name(file, (char[PART_NAME_BYTES]){0})), "\n");
+		batch->last = *file;
+		batch->count++;
+		batch->missing += file->first_index + file->last_index;
+		credit -= (int64_t) Max(file->bytes, SCRUB_PART_COST);
+		if (file->bytes == 0 || file->last_index <= scrub->suspect_index)
+			break;
+	}
+}
+
+static void
+scrub_read(Destination *place, Scrub *scrub, ScrubBatch *batch)
+{
+	bool is_read = storage_get_heads(&place->storage, place->view->history.name, batch->names,
+									 READ_BYTES_MAX, scrub_add, batch);
+	uint32_t failures = archived_compare(&batch->last, &scrub->next) == 0 ? scrub->failures : 0;
+
+	scrub->credit -= (int64_t) Max(batch->bytes, (uint64_t) batch->count * SCRUB_PART_COST);
+	scrub->failures = 0;
+	if (is_read && batch->missing == 0 && batch->stream.offset == 0)
+		scrub->next =
+			(ArchivedFile){batch->last.first_index, .last_index = batch->last.last_index + 1};
+	else if (batch->count > 1)
+		scrub->suspect_index = batch->last.last_index;
+	else
+	{
+		scrub->next = batch->last;
+		scrub->suspect_index = Max(scrub->suspect_index, batch->last.last_index);
+		scrub->failures = is_read && (batch->bytes > 0 || !storage_is_remote(&place->storage))
+							  ? FAILURES_MAX
+							  : failures + 1;
+	}
+	if (failures < FAILURES_MAX && scrub->failures >= FAILURES_MAX)
+		log_error("an archived WAL part is corrupt or unreadable: only a later backup will restore",
+				  LOG_TEXT("file", archived_name(&scrub->next, (char[PART_NAME_BYTES]){0})));
+}
+
+uint64_t
+scrub_parts(Destination *place, const ArchivedFiles *listed, uint64_t base)
+{
+	Scrub *scrub = &place->view->chain.scrub;
+
+	/* A part that fails is read once per check. */
+	for (bool goes_on = place->file == NULL; goes_on && scrub->credit > 0;
+		 goes_on = scrub->failures == 0)
+	{
+		ScrubBatch batch = {.count = 0};
+
+		/* Later parts may still be on their way, and a round must end although more arrive. */
+		if (scrub->next.last_index == 0)
+			scrub->end_index = place->sent_index;
+		scrub_choose(scrub, listed, base, &batch);
+		if (batch.count > 0)
+			scrub_read(place, scrub, &batch);
+		else
+			*scrub = (Scrub){.rounds = scrub->rounds + 1};
+	}
+	place->view->doubts += scrub->failures > 0;
+	if (scrub->failures < FAILURES_MAX || scrub->next.last_index <= base)
+		return UINT64_MAX;
+	return Max(base, scrub->next.first_index - 1);
+}

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
@@ -33,7 +34,8 @@
 #define EXIT_CANNOT_RUN 126
 /* The kernel's limit for one argument. */
 #define COMMAND_BYTES (128 * 1024)
-/* It has a hard link to the file under its full name, for commands that keep the name in %p. */
+#define COPY_STEP_BYTES (4 * 1024 * 1024)
+/* It has a copy of the file under its full name, for commands that keep the name in %p. */
 #define OUTGOING ARCHIVE_FOLDER "/outgoing"
 
 /* Replaces %p by the path of the file, %f by its name, and %% by %.  Any other % stays as it is. */
@@ -57,21 +59,43 @@ expand_command(const char *command, const char *path, const char *name)
 	return line;
 }
 
+/*
+ * gzip and its like refuse a file that has a second link, and remove their input even if the rest of the
+ * command fails.  The copy is synced, because the command may move it to the archive.
+ */
+static bool
+command_copy(const char *staged, const char *outgoing, uint64_t reserve_bytes)
+{
+	int from = open(staged, O_RDONLY | O_CLOEXEC);
+	off_t bytes = lseek(from, 0, SEEK_END), done = 0;
+	int to = open(outgoing, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+	bool good = bytes > 0 && (uint64_t) fs_free_bytes(from) >= 2 * (uint64_t) bytes + reserve_bytes;
+
+	/* One large sync at the end would delay WAL syncs. */
+	while (good && done < bytes)
+		good = sendfile(to, from, &done, COPY_STEP_BYTES) > 0 && fdatasync(to) == 0;
+	if (!good)
+		(void) unlink(outgoing);
+	return good;
+}
+
 /* The child exits with the status of the command. */
 does_not_return static void
-command_run(const Job *job)
+command_run(const Job *job, uint64_t reserve_bytes)
 {
-	char staged[PATH_MAX], linked[PATH_MAX], *line;
+	char staged[PATH_MAX], named[PATH_MAX], *line;
+	bool is_named;
 	int dev_null = open("/dev/null", O_RDONLY);
 
 	(void) snprintf(staged, sizeof(staged), ARCHIVE_FOLDER "/%s", job->name);
-	(void) snprintf(linked, sizeof(linked), OUTGOING "/%s%s", job->prefix, job->name);
+	(void) snprintf(named, sizeof(named), OUTGOING "/%s%s", job->prefix, job->name);
 	if (chdir(my_folder) != 0)
 		_exit(EXIT_CANNOT_RUN);
 	(void) mkdir(OUTGOING, S_IRWXU);
-	/* A file system may be full, or have no links. */
-	line = expand_command(config.archive_command, link(staged, linked) == 0 ? linked : staged,
-						  linked + sizeof(OUTGOING));
+	/* A file system may be nearly full, and have no links either. */
+	is_named = command_copy(staged, named, reserve_bytes) || link(staged, named) == 0;
+	line =
+		expand_command(config.archive_command, is_named ? named : staged, named + sizeof(OUTGOING));
 	/* Set all signals to their defaults, as a shell does for a program that it starts. */
 	signals_reset((const int[]){0});
 	if (dev_null >= 0)
@@ -133,7 +157,7 @@ sending_begin(const Job *job, Destination place)
 	if (pid > 0)
 		return pid;
 	if (*config.archive_command != '\0')
-		command_run(job);
+		command_run(job, place.settings->reserve_bytes);
 	_exit((int) sending_run(job, &place));
 }
 

@@ -340,14 +340,14 @@ def test_snap_db_after_a_stop(program):
         assert b"key-last" in path.read_bytes()
 
 
-@pytest.mark.parametrize("command", ["ln -f", "mv"])
+@pytest.mark.parametrize("command", ["ln -f %p {}/%f", "mv %p {}/%f", "gzip %p && zcat %p.gz >%p && mv %p {}"], ids=["ln", "mv", "gzip"])
 def test_command_that_does_not_copy(program, ctl, top, command):
     archive = Archive(ctl, str(top / "archive"))
-    with Node(program, ["--archive-command=%s %%p %s/%%f" % (command, archive.place), "--backup-interval=1h", *QUICK]) as node:
+    with Node(program, ["--archive-command=" + command.format(archive.place), "--backup-interval=1h", *QUICK]) as node:
         archive.wait_for_backup(node)
         put(node, b"key")
         node.stop()
-        assert not node.logged("could not remove")
+        assert not node.logged("could not remove") and not node.logged("archive copy failed")
     with restored(archive, program) as copy:
         assert keys_of(copy) == [b"key"]
 
@@ -387,11 +387,11 @@ def test_forced_member(site, is_behind):
         archived(pods.seed, last_skip(pods.seed)[1])
 
 
-def restore_by_hand(pods, *source):
+def restore_by_hand(pods, *source, token="restored"):
     peer = "http://127.0.0.1:%d" % pods.seed.routed
     subprocess.run([pods.program, "snapshot", "restore", *source, "--data-dir", pods.seed.data, "--name", pods.seed.name,
                     "--initial-advertise-peer-urls", peer, "--initial-cluster=%s=%s" % (pods.seed.name, peer),
-                    "--initial-cluster-token=restored"], check=True)
+                    "--initial-cluster-token=" + token], check=True)
 
 
 def test_idle_original_outlives_its_clone(site, top):
@@ -483,6 +483,54 @@ def test_successor_with_another_token(site):
     choose(pods, moved)
     pods.settle()
     assert pods.state()[0] == [b"key-early", b"key-later"]
+
+
+def test_repeated_restores_with_new_tokens(site):
+    """[restore-19] The commands need no token, and earlier histories add no runs of rclone."""
+    pods = started(site)
+    for number in 1, 2, 3:
+        archived(pods.seed, pods.put(b"key-%d" % number))
+        pods.lose_all()
+        if number < 3:
+            restore_by_hand(pods, *pods.remote, token="token-%d" % number)
+            pods.seed.flags.append("--initial-cluster-token=token-%d" % number)
+            pods.begin(1)
+    assert pods.offline("changes").returncode == 0
+
+    def runs():
+        calls = len(pods.calls())
+        ended = pods.offline("rehearse")
+        assert ended.returncode == 0 and pods.histories()[-1].name in ended.stderr, ended.stderr
+        return sum(not call.startswith(("rcat", "delete")) for call in pods.calls()[calls:])
+
+    def add_successor():
+        last = pods.histories()[-1]
+        number, end = int(last.name[:8]), max(int(path.stem[-16:], 16) for path in last.glob("0*"))
+        shutil.copytree(last, last.with_name("%08d%s%016x" % (number + 1, last.name[8:-16], number + 1)))
+        (pods.archive / ("lineage-%d-%x-%d-%x-0-%x-0" % (number + 1, number + 1, number, int(last.name[-16:], 16), end))).touch()
+
+    before = runs()
+    for _ in range(24):
+        add_successor()
+    assert runs() == before
+    restore_by_hand(pods, *pods.remote, token="last")
+    pods.seed.flags.append("--archive-remote=")
+    pods.begin(1)
+    assert pods.state()[0] == [b"key-1", b"key-2", b"key-3"]
+
+
+@pytest.mark.long
+def test_corrupt_part_causes_a_backup(site):
+    """[archive-22] A round takes a check, which is due after 12 s."""
+    pods = started(site, RESTORE)
+    for number in range(4):
+        archived(pods.seed, pods.put(b"key-%d" % number))
+    assert len(pods.files(".db")) == 1
+    part, = (path for path in pods.files(".part") if b"key-1" in content(path))
+    part.write_bytes(content(part).replace(b"key-1", b"key-x"))
+    wait_until(lambda: len(pods.files(".db")) == 2, "a backup replaces the part", every=0.1)
+    archived(pods.seed, pods.put(b"key-4"))
+    assert pods.come_back()[0] == [b"key-%d" % number for number in range(5)]
 
 
 def test_abandoned_history_is_not_restored(site, top):

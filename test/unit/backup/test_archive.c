@@ -753,6 +753,69 @@ a_second_directory_with_only_a_backup_is_no_rival(void **state)
 	assert_int_equal(summary.backup_count, 1);
 }
 
+#define RESTORED_FROM(id, index) ((Lineage){.count = 1, .entries = {{0, id, {0, index}, 0}}})
+
+/* [archive-21]  Only the seed knows the parent, so the members that join it use another prefix. */
+static void
+all_prefixes_of_a_history_are_one_wal(void **state)
+{
+	(void) state;
+	use_prefix(0xa, (Lineage){.count = 0});
+	add_backup(2);
+	add_part(CLUSTER, 1, 10, 0);
+	use_prefix(0xb, RESTORED_FROM(0xa, 10));
+	add_backup(10);
+	add_part(CLUSTER, 11, 20, 0);
+	add_part(CLUSTER, 21, 30, 8);
+	add_part(CLUSTER, 31, 40, 0);
+	use_prefix(0xb, (Lineage){.count = 0});
+	add_part(CLUSTER, 21, 30, 0);
+	add_part(CLUSTER, 31, 40, 8);
+	add_part(CLUSTER, 41, 50, 0);
+	for (ArchivePurpose purpose = PURPOSE_KEYS; purpose <= PURPOSE_REHEARSAL; purpose++)
+		assert_string_equal(replay(open_archive(NULL, newest, purpose)), "50");
+	assert_string_equal(choose(15, newest), "50");
+	assert_string_equal(choose(15, (RestoreTarget){.wall_ms = 46000}), "45");
+	assert_int_equal(backup_for((RestoreTarget){.revision = 50}), 2);
+	assert_string_equal(summarize(), "20-100;");
+	assert_true(!summary.is_current && summary_next(&summary) && summary.is_current);
+	assert_true(summary.part_count == 4 && summary.range_count == 1 && !summary.has_corrupt);
+	assert_false(summary_next(&summary));
+	/* Its prefix has the number of its parent's. */
+	use_prefix(0x1, RESTORED_FROM(0xb, 50));
+	add_backup(50);
+	add_part(CLUSTER, 51, 60, 0);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_MANUAL)), "60");
+	add_part(CLUSTER, 61, 70, 8);
+	assert_string_equal(replay(open_archive(NULL, newest, PURPOSE_MANUAL)),
+						"/00000002-0000000000000001-b-0-32-0_000000000000003d-0000000000000046."
+						"part: file is truncated");
+}
+
+static void
+files_without_a_prefix_belong_to_the_log_that_continues_them(void **state)
+{
+	Storage storage = storage_directory(folder);
+
+	(void) state;
+	add_part(CLUSTER, 1, 10, 0);
+	add_part(CLUSTER, 11, 20, 0);
+	use_prefix(0x1, (Lineage){.count = 0});
+	add_part(CLUSTER + 1, 21, 25, 0);
+	assert_string_equal(choose(5, newest), "20");
+	use_prefix(0xa, RESTORED_FROM(0x1, 25));
+	add_backup(22);
+	add_part(CLUSTER, 21, 30, 0);
+	assert_string_equal(choose(5, newest), "30");
+	assert_string_equal(choose(5, (RestoreTarget){.revision = 150}), "15");
+	/* The retention of --archive-dir in the same directory leaves the command's files alone. */
+	subdirectory[0] = '\0';
+	add_backup(30);
+	assert_true(archived_expire(&storage, "", NS_PER_S, 1, 0));
+	assert_string_equal(
+		replay(open_archive(NULL, (RestoreTarget){.revision = 250}, PURPOSE_MANUAL)), "25");
+}
+
 static void
 a_part_of_a_later_level_is_not_corrupt(void **state)
 {
@@ -802,6 +865,8 @@ main(void)
 		TEST(long_histories_are_listed_in_windows),
 		TEST(directories_of_one_history_are_listed_as_one),
 		TEST(a_second_directory_with_only_a_backup_is_no_rival),
+		TEST(all_prefixes_of_a_history_are_one_wal),
+		TEST(files_without_a_prefix_belong_to_the_log_that_continues_them),
 		TEST(a_part_of_a_later_level_is_not_corrupt),
 	};
 

@@ -154,6 +154,43 @@ only_descendants_of_a_clone_are_clones(void **state)
 	assert_int_equal(successor_of(own), 5);
 }
 
+/* Returns the number of the directory that a command without a token reads, or 0. */
+static uint32_t
+adopted(void)
+{
+	uint32_t sequence = 0;
+
+	read_catalog(NULL);
+	if (!lineage_adopt_token(&catalog))
+		return 0;
+	assert_int_equal(lineage_mark_current(&catalog), 1);
+	for (uint32_t i = 0; i < catalog.history_count; i++)
+		sequence += catalog.histories[i].is_current ? catalog.histories[i].sequence : 0;
+	return sequence;
+}
+
+static void
+without_a_token_a_successor_is_taken_but_no_drill(void **state)
+{
+	CatalogHistory first = add_directory(1, "first", 1, 20, BACKUP);
+	CatalogHistory own = add_directory(2, OWN, 2, 30, BACKUP), drill;
+
+	(void) state;
+	assert_int_equal(adopted(), 0);
+	replace(own, first, 20, 0);
+	assert_int_equal(adopted(), 2);
+	drill = add_directory(3, OTHER, 3, 0, LINEAGE_NAME);
+	replace(drill, own, 30, 0);
+	assert_int_equal(adopted(), 2);
+	add_part(&drill, 31, 40);
+	assert_int_equal(adopted(), 3);
+	/* The cluster is still running, but has not archived its further entry yet. */
+	check_as(own);
+	assert_int_equal(adopted(), 0);
+	add_part(&own, 31, 35);
+	assert_int_equal(adopted(), 0);
+}
+
 /* The time of an entry is its index in seconds. */
 static void
 logged_times_decide_only_without_markers(void **state)
@@ -292,6 +329,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_descendants_of_a_clone_are_clones),
+		TEST(without_a_token_a_successor_is_taken_but_no_drill),
 		TEST(logged_times_decide_only_without_markers),
 		TEST(a_pending_target_is_found_in_any_order),
 		TEST(a_choice_continues_the_directory_with_a_backup),

@@ -419,6 +419,67 @@ an_old_empty_part_is_a_gap(void **state)
 	assert_true(has_gap());
 }
 
+#define SCRUBBED_PARTS 150
+#define PARTS_PER_CHECK 64
+
+/* Returns the number of checks until one finds a gap, or 0 after two whole rounds without one. */
+static uint32_t
+checks_until_gap(void)
+{
+	uint32_t end = own_view.chain.scrub.rounds + 2;
+
+	for (uint32_t checks = 1; own_view.chain.scrub.rounds < end; checks++)
+	{
+		if (has_gap())
+			return checks;
+		assert_true(checks <= 2 * (SCRUBBED_PARTS / PARTS_PER_CHECK + 2));
+	}
+	return 0;
+}
+
+/* [archive-22]  With sizes in the listing, as in a bucket, one request reads many parts. */
+static void
+older_parts_are_scrubbed_in_rotation(void **state)
+{
+	char name[PART_NAME_BYTES];
+
+	(void) state;
+	make_file(path_of(backup_at(5)), 0);
+	for (uint64_t i = 1; i <= SCRUBBED_PARTS; i++)
+	{
+		part_name(name, i, i);
+		write_part(path_of(name), part_make(1, i, i));
+	}
+	own_place.sent_index = SCRUBBED_PARTS;
+	assert_int_equal(truncate(path_of("0000000000000005-0000000000000005.part"), 100), 0);
+	assert_false(has_gap());
+	assert_false(has_gap());
+	assert_int_equal(own_view.chain.scrub.next.first_index, 5 + PARTS_PER_CHECK);
+	for (uint64_t fault = 0; fault < 12; fault++)
+	{
+		uint64_t index = 6 + 11 * fault;
+		PartBytes part = part_make(1, index + (fault / 2 == 5), index + (fault / 2 == 5));
+
+		own_place.storage.skips_details = fault % 2 == 0;
+		assert_int_equal(checks_until_gap(), 0);
+		part.data[40] ^= fault / 2 == 0;
+		part.data[part.length - 1] ^= fault / 2 == 1;
+		part_name(name, index, index);
+		write_part(path_of(name), part);
+		assert_int_equal(
+			truncate(path_of(name), (off_t) (size_t[]){part.length, part.length, 0, part.length - 8,
+													   part.length + 8, part.length}[fault / 2]),
+			0);
+		assert_int_not_equal(checks_until_gap(), 0);
+		assert_true(has_gap() && own_view.chain.reach == index - 1);
+		if (fault < 11)
+			write_part(path_of(name), part_make(1, index, index));
+		else
+			make_file(path_of(backup_at(index)), 0);
+	}
+	assert_int_equal(checks_until_gap(), 0);
+}
+
 static void
 an_archive_ahead_of_the_leader_is_refused(void **state)
 {
@@ -558,6 +619,7 @@ main(void)
 		TEST(a_member_without_a_history_id_waits),
 		TEST(a_gap_is_found),
 		TEST(an_old_empty_part_is_a_gap),
+		TEST(older_parts_are_scrubbed_in_rotation),
 		TEST(an_archive_ahead_of_the_leader_is_refused),
 		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
 		TEST(expiry_without_a_new_backup_keeps_one_that_restores),

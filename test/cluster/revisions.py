@@ -139,6 +139,10 @@ def test_watches_across_two_gaps(node, client, ctl, tmp_path):
         assert outcome(node, client, b"quiet", start, needs_leader, progress_notify=progress) == expected
     assert outcome(node, client, b"quiet", floor + 3 + 500001) == floor + 3
 
+    with subprocess.Popen([ctl, "--endpoints", node.endpoint, "watch", "quiet", "--rev=%d" % (quiet + 1)], stdout=subprocess.PIPE) as command:
+        lines = [command.stdout.readline() for _ in range(3)]
+        command.terminate()
+    assert lines == [b"PUT\n", b"quiet\n", b"new\n"]
     for words in ["watch", "quiet"], ["make-mirror", node.endpoint, "--prefix=quiet", "--dest-prefix=copy"]:
         for start in between + 2, floor + 10**6:
             done = subprocess.run([ctl, "--endpoints", node.endpoint, *words, "--rev=%d" % start], capture_output=True, text=True, timeout=PATIENCE)

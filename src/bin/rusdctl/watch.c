@@ -51,7 +51,7 @@ watcher_ask(Watch *watch)
 	 * time to time.  Unlike the answers to ask_progress(), these messages never overtake
 	 * events, whatever the version of etcd.
 	 */
-	create.progress_notify = true;
+	create.progress_notify = !watch->is_plain;
 	r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
 	r.create_request = &create;
 	rpc_send(all.stream, &r.base);
@@ -121,7 +121,10 @@ watch_connect(void)
 		if ((all.stream = rpc_open(f->client, &watch_method)) == NULL)
 			ctl_fail(EXIT_ERROR, "out of memory");
 		for (Watch *w = all.first; w != NULL; w = w->next)
+		{
+			w->is_plain = false;
 			watcher_ask(w);
+		}
 	}
 	else if (all.has_served ? failover_is_locked_out(f) : !f->error.is_transient)
 	{
@@ -252,6 +255,13 @@ watch_take_answer(WatchNews *news, Etcdserverpb__WatchResponse *r)
 						 ? ctl_printf("%s", r->cancel_reason)
 						 : "etcdserver: mvcc: required revision is a future revision";
 		end_watch(watch);
+		/* After a recovery, asking for progress alone ends a watch [rpc-35]. */
+		if (r->compact_revision != 0 && !watch->request.progress_notify && !watch->is_plain)
+		{
+			watch->is_plain = true;
+			watcher_add(watch);
+			return false;
+		}
 	}
 	else if (r->created)
 	{

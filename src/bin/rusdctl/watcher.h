@@ -43,7 +43,8 @@ typedef struct Watch
 	char **decoder;                            /* of the command watch, or NULL */
 	void (*fail)(int status, const char *why); /* if set, ends the program in place of ctl_fail() */
 	WatchState state;
-	int64_t id; /* id that the server has given to the watch on the present stream */
+	bool is_plain; /* it asks for no progress notifications on the present stream */
+	int64_t id;    /* id that the server has given to the watch on the present stream */
 	struct Watch *next;
 } Watch;
 

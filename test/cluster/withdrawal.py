@@ -18,8 +18,9 @@ from certs import Authority
 from cluster import Cluster
 from mutants import caught_by, mutant
 from node import DEDICATED, POOLED, Client, Failure, free_ports, noise, wait_until
-from opencalls import PLACES, READ, message
+from opencalls import PLACES, READ, UNAVAILABLE, message
 from opencalls import Campaign, KeepAlive, LockWait, Observer, RangeStream, Watches
+from transports import GrpcCall
 from withdrawal_model import Session, World
 
 pytestmark = pytest.mark.slow
@@ -71,11 +72,21 @@ def test_expiry_ends_nothing(program, directory, seed, tokens):
         session = Session(world, "ann")
         session.client = Client(member.endpoint)
         world.open(session, place, [Watches, Observer, KeepAlive, LockWait, Campaign])
+        create = message("WatchRequest", create_request={"key": place + b"k"})
+        watching = GrpcCall(session.client, session.token, "Watch/Watch", create)
+        assert not watching.receive().canceled
         # Each use would keep a simple token alive.
         wait_until(lambda: not world.attempt(session.client, session.token, READ, place), "the token expires", every=6)
+        # A further watch is refused.  That ends a stream only if it has no watch, and so can never have one.
+        watching.send(create)
+        empty = GrpcCall(session.client, session.token, "Watch/Watch", create)
+        assert all(call.receive().cancel_reason.endswith("invalid auth token") for call in (watching, empty))
+        assert empty.receive() is None and empty.end[0] == UNAVAILABLE
         world.revoke_permission("ann", "ann", PLACES[1])
         world.step += 1
         world.write_step()
+        assert watching.receive().events
+        watching.close()
         session.forget()
         for call in world.calls:
             call.is_lasting = False

@@ -506,6 +506,9 @@ next_answer(WatchStream *stream, const Output *out)
 	status = watch_stream_give(stream, &head, (Bytes){NULL, 0}, out);
 	if (status != RUSD_OK)
 		return status;
+	/* The token is fixed for the stream, and Node's client would queue later watches for ever. */
+	if (answer->denied == RUSD_INVALID_AUTH_TOKEN && stream->oldest == NULL)
+		stream->has_denied = true;
 	stream->first_answer = (stream->first_answer + 1) % WATCH_ANSWERS;
 	stream->answer_count--;
 	if (stream->call->list == LIST_HELD)

@@ -487,6 +487,7 @@ activity_follow(MemberLink *members, size_t count)
 	{
 		const void *mark = ctl_mark();
 		Answers responses = ask_members(members, count, &activity_method, &request.base);
+		bool has_response = false;
 
 		/* Clears the screen, and makes the terminal cut long lines at its edge. */
 		fputs(is_terminal ? "\033[H\033[J\033[?7l" : "\n", stdout);
@@ -495,6 +496,10 @@ activity_follow(MemberLink *members, size_t count)
 		complain_of_members(&responses);
 		if (fflush(stdout) != 0)
 			return;
+		for (size_t i = 0; i < responses.count; i++)
+			has_response |= responses.replies[i] != NULL;
+		if (!has_response)
+			ctl_pause();
 		ctl_release(mark);
 	}
 }

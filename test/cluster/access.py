@@ -97,8 +97,8 @@ def expected_by_http(state, caller, row):
         return "503"
     if isinstance(row, Page) or port != "client":
         return "404"
-    # The gateway rejects a certificate that names a user (AUTH-70).
-    return "400" if caller.scheme == "https" else expected_by_rpc(state, caller._replace(port="client"), row)
+    # Unlike in etcd (AUTH-70), a certificate that names a user is admitted, but the request is anonymous.
+    return expected_by_rpc(state, caller._replace(port="client", **({"scheme": "http", "who": "nothing"} if caller.scheme == "https" else {})), row)
 
 
 # ---- members ----

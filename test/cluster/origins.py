@@ -1,10 +1,13 @@
-"""No port serves a web page's requests, unless --cors lists its origin [net-10].
+"""No port serves a web page's requests, unless --cors lists its origin [front-1] [net-10].
 
 test/cluster/origins.py
 """
 import contextlib
 import http.client
+import json
+import os
 import shutil
+import signal
 import subprocess
 
 import grpc
@@ -12,7 +15,7 @@ import pytest
 
 from cluster import Cluster
 from commands import check_config
-from node import PATIENCE, Node, Tls, free_ports, missing, wait_until
+from node import PATIENCE, Client, Node, Tls, free_ports, missing, wait_until
 from witnesses import WitnessServer
 
 pytestmark = pytest.mark.slow
@@ -23,10 +26,10 @@ PUT = '{"key": "YQ==", "value": "%s"}' % ("A" * 100000)
 UPGRADE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 
-def request(port, target, origin, body=None, **headers):
+def request(port, target, origin, body=None, method=None, **headers):
     """Returns the status and Access-Control-Allow-Origin of a request over HTTP/1.1."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
-        connection.request("POST" if body else "GET", target, body, headers | ({} if origin is None else {"Origin": origin}))
+        connection.request(method or ("POST" if body else "GET"), target, body, headers | ({} if origin is None else {"Origin": origin}))
         response = connection.getresponse()
         return response.status, response.getheader("Access-Control-Allow-Origin")
 
@@ -52,11 +55,19 @@ def test_default(program):
             assert request(node.client, "/v3/watch", origin, **UPGRADE) == (403, None), origin
             for port, page in ((node.client, "//version"), (node.peer, "/members"), (metrics, "/metrics")):
                 assert request(port, page, origin) == (403, None), (origin, page)
-        assert grpc_code(node.endpoint, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED
         assert grpc_code("127.0.0.1:%d" % node.peer, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED
         assert node.metrics()["etcd_debugging_mvcc_current_revision"] == 1
         assert request(node.client, "/v3/kv/put", None, PUT) == request(metrics, "/metrics", None) == (200, None)
-        assert grpc_code(node.endpoint, "http://" + node.endpoint) == grpc.StatusCode.OK
+        assert grpc_code(node.endpoint, FOREIGN) == grpc.StatusCode.OK
+        # No page can send that content type without a preflight.
+        assert request(node.client, "/etcdserverpb.KV/Put", FOREIGN, method="OPTIONS") == (403, None)
+
+        odd = 'http://a"\\.example/\t\xff'
+        for _ in range(150):
+            assert request(node.client, "/version", odd)[0] == 403
+        node.stop()
+        logged = [json.loads(line)["origin"] for line in node.log() if '"origin":' in line]
+        assert logged[0] == FOREIGN and logged[-1].startswith(odd[:-1]) and len(logged) < 150
 
 
 def test_own_origin(program):
@@ -66,6 +77,70 @@ def test_own_origin(program):
                              ("rebound.example:1", 403), ("localhost.example:1", 403), ("127.0.0.1.example", 403), ("a" * 300, 403)):
             assert request(node.client, "/v3/watch", "http://" + host, Host=host, **UPGRADE) == (status, None), host
         assert request(node.client, "/version", "https://127.0.0.1", Host="127.0.0.1")[0] == 403
+
+
+NAMED = "store.shop:2379"
+
+
+def enable_auth(node):
+    with contextlib.closing(Client(node.endpoint)) as client:
+        client.call("Auth/UserAdd", client.message("AuthUserAddRequest", name="root", password="secret"))
+        client.call("Auth/UserGrantRole", client.message("AuthUserGrantRoleRequest", user="root", role="root"))
+        client.call("Auth/AuthEnable", client.message("AuthEnableRequest"))
+
+
+def token_from(node):
+    with contextlib.closing(Client(node.endpoint)) as client:
+        client.log_in("root", "secret")
+        return client.metadata[0][1]
+
+
+def test_own_origin_with_token(program):
+    """After DNS rebinding, a page has any name, but no token."""
+    metrics, = free_ports(1)
+    with Node(program, ["--bcrypt-cost=4", "--listen-metrics-urls=http://127.0.0.1:%d" % metrics]) as node:
+        def statuses(origin="http://" + NAMED, **headers):
+            return [request(node.client, target, origin, body, Host=NAMED, **more, **headers)[0]
+                    for target, body, more in (("/v3/watch", None, UPGRADE), ("/v3/kv/put", PUT, {}), ("/metrics", None, {}))]
+        refused = [403] * 3
+        assert statuses(Authorization="abcdefghijklmnop.1") == refused
+        enable_auth(node)
+        token = token_from(node)
+        assert statuses(Authorization=token) == statuses(**{"Grpc-Metadata-Token": token}) == [101, 200, 200]
+        assert statuses(**{"Sec-WebSocket-Protocol": "Bearer, " + token}) == [101, 403, 403]
+        assert statuses() == statuses(FOREIGN, Authorization=token) == refused
+        for wrong in ("", "Bearer ", "abcdefghijklmnop." + token.split(".")[1], "abcdefghijklmnop.99999999"):
+            assert statuses(Authorization=wrong) == refused, wrong
+        assert request(node.client, "/v3/auth/authenticate", "http://" + NAMED, '{"name": "root", "password": "secret"}', Host=NAMED)[0] == 403
+        for port, page in ((node.peer, "/members"), (metrics, "/metrics")):
+            assert request(port, page, "http://" + NAMED, Host=NAMED, Authorization=token)[0] == 403
+        with contextlib.closing(Client(node.endpoint)) as client:
+            client.metadata = (("token", token),)
+            client.call("Auth/AuthDisable", client.message("AuthDisableRequest"))
+        assert statuses(Authorization=token) == refused
+
+
+def test_token_that_a_follower_has_not_applied(program):
+    with Cluster(program, 3, flags=["--bcrypt-cost=4"]) as cluster:
+        cluster.start()
+        leader = cluster.members[cluster.wait_leader()]
+        follower = next(member for member in cluster.members.values() if member is not leader)
+        enable_auth(leader)
+        token_from(follower)
+        applier, = follower.of_kind("applier")
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", follower.client, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/version")
+            connection.getresponse().read()
+            os.kill(applier, signal.SIGSTOP)
+            try:
+                connection.request("GET", "/v3/watch", None, UPGRADE | {"Host": NAMED, "Origin": "http://" + NAMED, "Authorization": token_from(leader)})
+                follower.get("/version")
+            finally:
+                os.kill(applier, signal.SIGCONT)
+            assert connection.getresponse().status == 101
+            message = b'{"create_request": {"key": "YQ=="}}'
+            connection.sock.sendall(bytes([0x81, 0x80 | len(message), 0, 0, 0, 0]) + message)
+            assert b'"created":true' in connection.sock.recv(4096)
 
 
 def test_listed(program):

@@ -1362,10 +1362,7 @@ post_range(void)
 	arena_destroy(&http.arena);
 }
 
-/*
- * AUTH-42, AUTH-70: at the gateway a certificate gives no rights.  One with a common name is
- * refused.
- */
+/* AUTH-42, AUTH-70: at the gateway a certificate gives no rights, but unlike in etcd is no error. */
 static void
 test_gateway(void **state)
 {
@@ -1373,12 +1370,12 @@ test_gateway(void **state)
 	ask_as("root");
 	post_range();
 	assert_int_equal(http_status, 400);
-	assert_non_null(strstr(http_body, "CommonName of client sending a request against gateway"));
-	/* The call is refused before the WebSocket begins, because no status can be sent after that. */
+	assert_non_null(strstr(http_body, status_text(RUSD_USER_EMPTY)));
+	/* The WebSocket begins, so there is no other response. */
 	http_wants_websocket = true;
 	post_range();
 	http_wants_websocket = false;
-	assert_int_equal(http_status, 400);
+	assert_int_equal(http_status, 0);
 	ask_as("");
 	post_range();
 	assert_int_equal(http_status, 400);

@@ -48,6 +48,7 @@ extern const char *json_path(const char *target);
  * more when the first message of the WebSocket has come.
  */
 extern bool json_upgrade(NetHttp *http);
+extern Bytes json_token(const NetHttp *http);
 /* Call it when the next message of a WebSocket has come. */
 extern void json_message(NetHttp *http);
 
@@ -110,6 +111,7 @@ extern Status grpc_message(RpcCall *call, bool half_closed);
 
 /* Does --host-whitelist allow the host that the request names? */
 extern bool http_host_is_allowed(const NetHttp *http);
+extern bool http_origin_is_allowed(const NetHttp *http, bool has_token);
 /* The header lines for --cors, which are empty if the request's origin is not listed. */
 extern const char *http_cors_lines(const NetHttp *http, char *lines, size_t size);
 

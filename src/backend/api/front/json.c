@@ -354,19 +354,27 @@ json_upgrade(NetHttp *http)
 		http, websocket_token(http).data != NULL ? "Sec-WebSocket-Protocol: Bearer\r\n" : "");
 }
 
+Bytes
+json_token(const NetHttp *http)
+{
+	Bytes token = net_http_header(http, "grpc-metadata-token");
+
+	if (token.data == NULL)
+		token = net_http_header(http, "authorization");
+	if (token.data == NULL)
+		token = net_http_header(http, "grpc-metadata-authorization");
+	if (token.data == NULL && net_http_header(http, "upgrade").data != NULL)
+		token = websocket_token(http);
+	return token;
+}
+
 /* Reads the headers that correspond to gRPC's metadata (HTTP-34). */
 static void
 read_metadata(const NetHttp *http, RpcCall *call)
 {
 	Bytes hasleader = net_http_header(http, "grpc-metadata-hasleader");
 
-	call->token = net_http_header(http, "grpc-metadata-token");
-	if (call->token.data == NULL)
-		call->token = net_http_header(http, "authorization");
-	if (call->token.data == NULL)
-		call->token = net_http_header(http, "grpc-metadata-authorization");
-	if (call->token.data == NULL && http->is_websocket)
-		call->token = websocket_token(http);
+	call->token = json_token(http);
 	call->needs_leader = hasleader.length == 4 && memcmp(hasleader.data, "true", 4) == 0;
 	if (trace_ring != NULL)
 		trace_begin(call, net_http_header(http, "grpc-metadata-traceparent"));

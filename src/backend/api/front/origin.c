@@ -13,7 +13,9 @@
 #include <strings.h>
 
 #include "api/front/front.h"
+#include "api/services/services.h"
 #include "base/utils/config.h"
+#include "base/utils/log.h"
 #include "base/utils/match.h"
 #include "front_int.h"
 
@@ -94,7 +96,7 @@ is_trusted_host(Bytes host)
 
 /* WebSocket libraries send the server's own address, some of them always with "http". */
 static bool
-is_own_origin(Bytes origin, Bytes host, bool secured)
+is_own_origin(Bytes origin, Bytes host, bool secured, bool has_token)
 {
 	Bytes name = without_port(host);
 	bool has_tls = bytes_strip_prefix(&origin, "https://") || bytes_strip_prefix(&origin, "wss://");
@@ -105,7 +107,7 @@ is_own_origin(Bytes origin, Bytes host, bool secured)
 	/* Without a port, the other scheme means another server on this machine. */
 	if (host.length == 0 || (has_tls != secured && name.length == host.length))
 		return false;
-	return equal_ignoring_case(origin, host) && (secured || is_trusted_host(name));
+	return equal_ignoring_case(origin, host) && (secured || has_token || is_trusted_host(name));
 }
 
 /* ==== --cors ==== */
@@ -143,9 +145,27 @@ cors_names(Bytes origin)
 }
 
 bool
-front_allows_origin(Bytes origin, Bytes host, bool secured)
+http_origin_is_allowed(const NetHttp *http, bool has_token)
 {
-	return is_wildcard(config.cors) || cors_names(origin) || is_own_origin(origin, host, secured);
+	Bytes origin = net_http_header(http, "origin");
+
+	return origin.data == NULL || is_wildcard(config.cors) || cors_names(origin) ||
+		   is_own_origin(origin, net_http_header(http, "host"), http->secured, has_token);
+}
+
+bool
+front_refuse_origin(NetHttp *http)
+{
+	static const char refusal[] = "the Origin of this request is not allowed: list it in --cors\n";
+	Bytes origin = net_http_header(http, "origin");
+	char text[HTTP_ORIGIN_MAX + 1];
+
+	if (http_origin_is_allowed(http, false))
+		return false;
+	(void) snprintf(text, sizeof(text), "%.*s", (int) origin.length, (const char *) origin.data);
+	log_warn("refused a request whose Origin is not in --cors", LOG_TEXT("origin", text));
+	net_http_reply(http, 403, TEXT_TYPE NOSNIFF, bytes_of_text(refusal));
+	return true;
 }
 
 const char *

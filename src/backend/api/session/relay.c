@@ -171,7 +171,8 @@ relay_take_events(Relayed *relayed)
 			if (relayed->response.http == event.http)
 				relayed->response.http = NULL;
 		}
-		if (event.kind != NET_HTTP || front_redirect(event.http, false))
+		if (event.kind != NET_HTTP || front_refuse_origin(event.http) ||
+			front_redirect(event.http, false))
 			continue;
 		if (relayed->request_count < RELAY_STREAMS_MAX)
 			relayed->requests[relayed->request_count++] = event.http;

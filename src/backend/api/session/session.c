@@ -126,7 +126,6 @@ session_net_limits(Serves serves, const Stream *stream)
 		.http_over_h2 = is_mixed,
 		.no_grpc = serves == SERVES_HTTP,
 		.secured = tls,
-		.allows_origin = front_allows_origin,
 		.http1_only = my_listener == LISTENER_PEER || (serves == SERVES_HTTP && !tls) ||
 					  (tls && strcmp(stream_protocol(stream), "h2") != 0),
 		.http2_only = serves == SERVES_GRPC,

@@ -40,7 +40,6 @@ static const HeaderName header_names[] = {
 	KEPT("client-api-version", call.client_api_version),
 	KEPT("user-agent", call.user_agent),
 	KEPT("traceparent", call.traceparent),
-	KEPT("origin", origin),
 };
 
 StaticAssert(STREAM_REFS >= lengthof(header_names) - 1,
@@ -395,13 +394,11 @@ grpc_headers_done(NetStream *stream)
 		/* Any request to the gateway may be a watch or a lock. */
 		if (stream->is_http)
 			stream_mark_long_lived(stream);
-		else if (!grpc_refuse_origin(stream))
+		else
 			fail_quoted(stream, "415", GRPC_INVALID_ARGUMENT, "invalid gRPC request content-type ",
 						stream->content_type, "");
 		return;
 	}
-	if (grpc_refuse_origin(stream))
-		return;
 	if (stream->timeout_text.data != NULL)
 		timeout =
 			grpc_timeout_parse(stream->timeout_text.data, stream->timeout_text.length, &timeout_ns);

@@ -57,9 +57,6 @@ h2_http_remote_end(NetStream *stream)
 	stream->remote_closed = true;
 	if (stream->deaf || stream->ticket.waits)
 		return;
-	/* After the body, because some clients discard a response that a stream reset follows. */
-	if (grpc_refuse_origin(stream))
-		return;
 	http = arena_zalloc(&stream->call.arena, sizeof(*http));
 	if (http == NULL)
 	{
@@ -243,9 +240,8 @@ h2_http_begin_due(NetSession *session)
 /* ---- headers ---- */
 
 static const char *const kept_names[] = {
-	"content-length",          "grpc-metadata-token",       "grpc-metadata-authorization",
-	"grpc-metadata-hasleader", "grpc-metadata-traceparent", "accept-encoding",
-};
+	"content-length",  "grpc-metadata-token",     "grpc-metadata-authorization", "origin",
+	"accept-encoding", "grpc-metadata-hasleader", "grpc-metadata-traceparent"};
 
 void
 h2_http_keep(NetStream *stream, nghttp2_vec name, nghttp2_vec value)
@@ -283,8 +279,8 @@ h2_http_header(const NetHttp *http, const char *name)
 		return stream->content_type;
 	if (strcmp(name, "grpc-timeout") == 0)
 		return stream->timeout_text;
-	if (strcmp(name, "origin") == 0)
-		return stream->origin;
+	if (strcmp(name, "host") == 0)
+		return stream->authority;
 	if (strcmp(name, "user-agent") == 0)
 		return stream->call.user_agent;
 	/* Newer fields stand first in the list, so the last match is the first field that came. */

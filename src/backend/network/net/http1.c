@@ -174,11 +174,6 @@ http1_parse(Http1 *http1, const uint8_t *data, size_t length, size_t *taken)
 	if (status == RUSD_OK)
 		status = take_body(http1, &input);
 	*taken = length - input.length;
-	/* After the body, because closing a socket with unread input can destroy the response. */
-	if (status == RUSD_OK &&
-		origin_is_refused(&http1->session->limits, http1_header(&http1->request, "origin"),
-						  http1_header(&http1->request, "host")))
-		return http1_request_refuse(http1, "403 Forbidden: " FOREIGN_ORIGIN);
 	return status;
 }
 

@@ -35,8 +35,8 @@ typedef struct PageRequest
 	uint16_t parameters; /* a bit for each one that the query has, and one for gzip */
 } PageRequest;
 
-/* The next four need no shared memory.  The first is for NetLimits.allows_origin. */
-extern bool front_allows_origin(Bytes origin, Bytes host, bool secured);
+/* The next four need no shared memory.  The first returns true if it has responded [front-1]. */
+extern bool front_refuse_origin(NetHttp *http);
 extern PageRequest page_request_of(NetHttp *http);
 /* Writes an HTTP/1.1 request with the same meaning, of less than 1 KiB.  Returns its length. */
 extern size_t page_request_text(PageRequest request, char *text, size_t size);

@@ -203,6 +203,25 @@ def test_auto_enable(program: str, root: dict[str, Any]) -> None:
         check_open_with_warning(node)
 
 
+@pytest.mark.parametrize("writer", ["this", "previous"])
+def test_restores_respect_auth_disable(program: str, ctl: str, writer: str) -> None:
+    """The second snapshot comes from a store that has only inherited the choice."""
+    with Node(program if writer == "this" else released(LAST), FLAGS, SET) as node:
+        with connect(node) as client:
+            client.log_in("root", PASSWORD)
+            auth(client, "AuthDisable")
+        snapshot, peer = os.path.join(node.directory, "snapshot"), "http://127.0.0.1:%d" % node.peer
+        node.program = program
+        for _ in range(2):
+            subprocess.run([ctl, "--endpoints", node.endpoint, "snapshot", "save", snapshot], check=True, capture_output=True)
+            node.stop()
+            shutil.rmtree(node.data)
+            subprocess.run([ctl, "snapshot", "restore", snapshot, "--data-dir", node.data, "--initial-cluster", "default=" + peer,
+                            "--initial-advertise-peer-urls", peer], check=True, capture_output=True)
+            node.start()
+            check_open_with_warning(node)
+
+
 def test_check_config(program):
     """It warns only where the default may close existing data."""
     with Node(program, FLAGS, start=False) as node:

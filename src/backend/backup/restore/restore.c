@@ -449,6 +449,12 @@ restore_users(Restore *restore)
 		return restore_fail(restore, RUSD_DAMAGED, "the auth revision is not a number");
 	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
+	/* Before 0.22, only the restriction log shows that authentication was once on. */
+	bucket = schema_bucket_names[SCHEMA_META];
+	if (!enabled &&
+		(bolt_find(restore->plan->file, bucket, SCHEMA_META_AUTH_OFF, &value) == RUSD_OK ||
+		 bolt_find(restore->plan->file, bucket, SCHEMA_META_RESTRICTIONS, &value) == RUSD_OK))
+		return store_import_auth_disabled(restore->store, revision);
 	return store_import_auth(restore->store, enabled, revision);
 }
 

@@ -413,6 +413,9 @@ list_authentication(const ListBuilder *lists)
 		return status;
 	enabled = state.enabled;
 	status = add_copy(lists, SCHEMA_AUTH, SCHEMA_AUTH_ENABLED, (Bytes){&enabled, 1});
+	/* Otherwise a root password would close the restored store [consensus-21]. */
+	if (status == RUSD_OK && !state.enabled && state.tokens_after != 0)
+		status = add_number(lists, SCHEMA_META, SCHEMA_META_AUTH_OFF, 1);
 	return status == RUSD_OK ? add_number(lists, SCHEMA_AUTH, SCHEMA_AUTH_REVISION, state.revision)
 							 : status;
 }

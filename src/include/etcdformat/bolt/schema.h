@@ -60,6 +60,7 @@ extern const char *const schema_bucket_names[SCHEMA_BUCKETS];
  * an EntryBudget with its name.  etcd ignores them.
  */
 #define SCHEMA_META_BUDGET "rusdBudget"
+#define SCHEMA_META_AUTH_OFF "rusdAuthDisabled"     /* only after `auth disable`: the number 1 */
 #define SCHEMA_META_HISTORY "rusdHistory"           /* the history ID, if there is one: a number */
 #define SCHEMA_META_HISTORY_INDEX "rusdIndex"       /* SCHEMA_META_INDEX, as rusd wrote it */
 #define SCHEMA_META_RESTRICTIONS "rusdRestrictions" /* the record "auth-restrictions", if any */

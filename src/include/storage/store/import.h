@@ -61,6 +61,8 @@ extern Status store_import_compaction(Store *store, int64_t revision);
 extern void store_import_snapshot(const Store *store, Snapshot *snapshot);
 /* To be called after all users and roles. */
 extern Status store_import_auth(Store *store, bool enabled, uint64_t revision);
+/* The same for a store in which `auth disable` has turned authentication off. */
+extern Status store_import_auth_disabled(Store *store, uint64_t revision);
 /* Takes a record of auth_export_restrictions(), which later entries of the old log need. */
 extern Status store_import_restrictions(Store *store, Bytes record);
 

@@ -205,3 +205,11 @@ store_import_auth(Store *store, bool enabled, uint64_t revision)
 	store->auth.revision = revision;
 	return auth_keep(store);
 }
+
+/* No token is imported, so the lowest index will do. */
+Status
+store_import_auth_disabled(Store *store, uint64_t revision)
+{
+	store->auth.tokens_after = 1;
+	return store_import_auth(store, false, revision);
+}

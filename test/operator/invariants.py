@@ -204,7 +204,7 @@ def write_everywhere(world: World) -> list[Ack]:
             if "revision-skip" in world.setup and revision >= 2**31:
                 raise Violation("wide-revision", "%s issues revision %d despite --revision-skip" % (machine.name, revision))
             history = history if history == machine.history() else None
-            world.acknowledged[number] = Write(machine, history, revision, machine.token if "jwt" in world.setup else None)
+            world.acknowledged[number] = Write(machine, history, revision, machine.term, machine.token if "jwt" in world.setup else None)
             machine.first_ack_at = machine.first_ack_at or time.monotonic()
             written.append((machine, number, history, was_ok))
     stores = [machine.store() for machine, *_ in written]
@@ -220,7 +220,7 @@ def write_everywhere(world: World) -> list[Ack]:
         check_content(world, ack)
         check_not_empty(world, ack)
         check_restore_point(world, ack)
-        survivor.check_recovery(world, ack.machine, ack.history, world.acknowledged[ack.number].revision, set(ack.store))
+        survivor.check_write(world, ack.number, ack.store)
     for check, (first, second) in itertools.product((check_not_captured, check_not_split), itertools.permutations(ours, 2)):
         if first.number not in second.store and second.number not in first.store:
             check(world, first, second)
@@ -319,7 +319,8 @@ def check_lost_source(world: World) -> None:
     standby, store = world.standby, world.standby.store()
     lost = [write for number, write in world.acknowledged.items() if store and number not in store and write.machine in world.production]
     if lost and (revision := standby.put(b"promoted", b"")):
-        survivor.check_resumes(world, standby, revision, max(lost, key=lambda write: write.revision))
+        survivor.check_resumes(world, standby, revision, store, max(lost, key=lambda write: write.revision))
+        survivor.check_term_rose(world, standby, standby.term, lost)
 
 
 def check_revision_is_new(world: World) -> None:

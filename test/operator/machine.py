@@ -70,6 +70,7 @@ class Machine(Node):
         self.members_file: str | None = None        # replaces --initial-cluster
         self.certificate = "good"                   # the kind in its files
         self.key = "right"                          # for an encrypted bucket
+        self.term = 0                               # in the response to the last put
         self.was_compacted = False                  # the revision of the last call
         self.is_stopping = False
         self.volume = Volume()
@@ -218,6 +219,7 @@ class Machine(Node):
     def put(self, key: bytes, value: bytes) -> int | None:
         """Returns the revision."""
         response = self.call("kv/put", key=encoded(key), value=encoded(value))
+        self.term = int(response["header"]["raft_term"]) if response else 0
         return response and int(response["header"]["revision"])
 
     def accepts_anonymous_put(self) -> bool:

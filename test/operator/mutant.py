@@ -235,6 +235,23 @@ class Mutant:
             content[at:at + 8] = bytes(8)
         self.restore_then_rewrite(edit)
 
+    def skip_forgets_epoch(self) -> None:
+        def edit(content: bytearray) -> None:
+            at = content.index(b"rusdSkip") + len(b"rusdSkip") + 16
+            content[at:at + 8] = bytes(8)
+        if self.is_server and self.value("--initial-cluster-token").startswith("restored"):
+            self.restore_then_rewrite(edit)
+
+    def skip_ignores_distance(self) -> None:
+        self.drop("--revision-skip")
+
+    def restore_adds_events(self) -> None:
+        if self.is_restart():
+            with subprocess.Popen(self.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
+                for words in ["put", "w/0", "extra"], ["del", "w/0"]:
+                    subprocess.run([self.rusdctl, "--endpoints=" + self.value("--listen-client-urls"), "--dial-timeout=60s", "--command-timeout=60s", *words])
+                server.terminate()
+
     def skip_keeps_auth_revision(self) -> None:
         def edit(content: bytearray) -> None:
             at = content.index(b"authRevision") + len(b"authRevision")

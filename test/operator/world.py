@@ -42,6 +42,7 @@ class Write:
     machine: Machine
     history: str | None
     revision: int
+    term: int
     token: str | None = None    # the client's JWT at that time
 
 

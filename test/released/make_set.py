@@ -354,7 +354,8 @@ def bucket(program: str, folder: Path) -> None:
         restore(2)
         revision = save(node, archive, b"restored once")
         save(node, archive, b"a mistake")
-        restore(3, "--restore-to-revision=%d" % revision)
+        distance = ["--revision-skip=1000000"] if "--revision-skip" in told(program, "--help") else []
+        restore(3, "--restore-to-revision=%d" % revision, *distance)
         save(node, archive, b"restored twice")
         expect(node, top / "expected.json")
 

@@ -49,3 +49,20 @@ class Actor:
 
     def is_installed(self) -> bool:
         return shutil.which(self.argv[0]) is not None and os.path.exists(self.needs or "/")
+
+
+@dataclasses.dataclass(frozen=True)
+class Excuse:
+    """It must be needed for each of its actors in each of its events, unless that is up to chance.  Names are separated by spaces."""
+    actors: str
+    events: str
+    parts: str
+    outcomes: str
+    reason: str
+    by_chance: bool = False
+
+    def names(self, actor: str, event: str) -> bool:
+        return actor in self.actors.split() and event in self.events.split()
+
+    def covers(self, part: str, outcome: str) -> bool:
+        return part in self.parts.split() and outcome in self.outcomes.split()

@@ -4,29 +4,12 @@ test/clients/matrix/excuses.py
 """
 from __future__ import annotations
 
-import dataclasses
-
+import actor_excuses
+from actor import Excuse
 from cells import FAULTS, Cell
 
-
-@dataclasses.dataclass(frozen=True)
-class Excuse:
-    """It must be needed for each of its actors in each of its events, unless that is up to chance.  Names are separated by spaces."""
-    actors: str
-    events: str
-    parts: str
-    outcomes: str
-    reason: str
-    by_chance: bool = False
-
-    def names(self, actor: str, event: str) -> bool:
-        return actor in self.actors.split() and event in self.events.split()
-
-    def covers(self, part: str, outcome: str) -> bool:
-        return part in self.parts.split() and outcome in self.outcomes.split()
-
-
 EXCUSES: list[Excuse] = [
+    *actor_excuses.EXCUSES,
 ]
 
 

@@ -1,0 +1,37 @@
+"""The excused cells of the actors in actors.py.
+
+test/clients/matrix/actor_excuses.py
+"""
+from __future__ import annotations
+
+from actor import Excuse
+
+RECOVERIES = "restore forcing lossy-forcing switchover"
+OUTAGES = "restart failover lost-quorum"       # a member that restarts may forget its tokens
+WITHDRAWALS = "regrant new-password deleted-user"
+
+BARRIER = "Barrier.Wait takes every end of its watch for a release, because the recipes drop the error."
+PROXY_CANCEL = "grpc-proxy resumes a watch with its first token, and passes on no cancellation except a compaction."
+CAMPAIGN = "If its watch is cancelled or refused, a Campaign of npm's etcd3 waits for ever for a second cancellation."
+
+EXCUSES = [
+    Excuse("go", "compaction " + WITHDRAWALS, "barrier", "wrong", BARRIER),
+    Excuse("go", "compaction", "requests", "spins", "RWMutex ignores the error of its watch, and asks for the same compacted revision again.",
+           by_chance=True),
+    Excuse("go go-naming watchcache", "revoked-certificate", "watch naming informer barrier", "silent",
+           "rusd closes the connection, and Go's client reconnects without ever reporting a failed handshake to a watch.  An error would also end the "
+           "watches of clients whose certificate was renewed on disk."),
+
+    Excuse("grpc-proxy-user", " ".join([RECOVERIES, WITHDRAWALS, "auth-enable"]), "watch", "silent", PROXY_CANCEL),
+    Excuse("grpc-proxy-user", OUTAGES, "watch", "silent", PROXY_CANCEL, by_chance=True),
+    Excuse("grpc-proxy-user", " ".join([RECOVERIES, OUTAGES, WITHDRAWALS, "compaction full-quota same-password auth-enable cut-response lost-response"]),
+           "requests", "spins", "grpc-proxy's own watch for a lost leader has no token, and it retries that ten times a second.", by_chance=True),
+
+    Excuse("npm npm-anonymous", "cut-response", "put", "repeats", "npm's etcd3 retries every call after UNAVAILABLE, including writes."),
+    Excuse("npm npm-anonymous", "compaction", "election", "silent", CAMPAIGN),
+    Excuse("npm", "regrant", "election", "silent", CAMPAIGN),
+    # Another call may have logged in again before the watch resumes.
+    Excuse("npm", RECOVERIES + " " + OUTAGES, "election", "silent", CAMPAIGN, by_chance=True),
+    Excuse("npm", RECOVERIES + " " + OUTAGES, "watch lock election lease put", "stuck silent",
+           "npm's etcd3 deadlocks if the probe of its circuit breaker meets an invalid token: the repeated call waits for that probe.", by_chance=True),
+]

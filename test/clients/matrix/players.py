@@ -38,7 +38,7 @@ class Player:
         environment.update({"MATRIX_" + name: value for name, value in variables.items()}, MATRIX_PREFIX=self.actor.prefix, MATRIX_TTL=str(TTL_S))
         with open(os.path.join(self.directory, "stderr"), "ab") as stderr:
             self.process = subprocess.Popen(self.actor.argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, text=True, errors="replace",
-                                            cwd=self.directory, env=environment, start_new_session=True)
+                                            cwd=self.directory, env=environment, process_group=0)
         self.reader = threading.Thread(target=self.read)
         self.reader.start()
 

@@ -213,7 +213,7 @@ class Stage:
     def count_requests(self, players: Sequence[Player], seconds: float) -> None:
         """Finds those that spin.  A busy machine can only hide one."""
         began, before = time.monotonic(), [(player.forwarder.round_trips, player.complaints()) for player in players]
-        time.sleep(seconds)
+        wait_until(lambda: time.monotonic() >= began + seconds, "the count ends", 2 * seconds + PATIENCE, every=0.5)
         for player, (trips, complaints) in zip(players, before):
             trips, complaints, elapsed = player.forwarder.round_trips - trips, player.complaints() - complaints, time.monotonic() - began
             if trips > ROUND_TRIPS_PER_S * elapsed + ROUND_TRIPS_PER_COMPLAINT * (complaints + 1):

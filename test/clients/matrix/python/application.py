@@ -7,7 +7,6 @@ from __future__ import annotations
 import os
 import sys
 import threading
-import time
 import urllib.parse
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -35,6 +34,11 @@ def described(error: Exception) -> str:
 
 def show(part: str, view: dict[str, str]) -> None:
     say("view", part, *("%s=%s" % (key.removeprefix(DATA), value) for key, value in sorted(view.items())))
+
+
+def pause(seconds: float = 1) -> None:
+    """An application's backoff or timer, which synchronizes nothing."""
+    threading.Event().wait(seconds)
 
 
 def spawn(function: Callable[..., object], *arguments: object) -> None:
@@ -89,7 +93,7 @@ class Application:
                 return self.call(function, *arguments)
             except Exception as error:
                 say(verb, part, described(error))
-                time.sleep(1)
+                pause()
 
     def follow(self, client: Any, view: dict[str, str], revision: int) -> None:
         changes: Iterator[tuple[str, str]] = self.watch(client, revision + 1)
@@ -106,13 +110,13 @@ class Application:
                 self.call(self.follow, view, revision)
             except Exception as error:
                 say("error", "watch", described(error))
-                time.sleep(1)
+                pause()
 
     def keep_lease(self) -> None:
         while True:
             lease = self.persist("retry", "lease", self.register, PREFIX + "lease")
             while self.persist("retry", "lease", self.renew, lease):
-                time.sleep(RENEWAL_S)
+                pause(RENEWAL_S)
             say("error", "lease", "it has expired")
 
     def wait_for_lock(self) -> None:

@@ -2,12 +2,10 @@
 
 test/clients/matrix/python/with_etcd3gw.py
 """
-import time
-
 import etcd3gw
 from etcd3gw.lease import Lease
 
-from application import CA, CERT, DATA, KEY, PASSWORD, PREFIX, RENEWAL_S, TIMEOUT_S, TTL, URLS, USER, Application
+from application import CA, CERT, DATA, KEY, PASSWORD, PREFIX, RENEWAL_S, TIMEOUT_S, TTL, URLS, USER, Application, pause
 
 
 class Etcd3gw(Application):
@@ -44,7 +42,7 @@ class Etcd3gw(Application):
         """The library's lock does not wait."""
         lock = client.lock(PREFIX[1:] + "lock", TTL)
         while not lock.acquire():
-            time.sleep(RENEWAL_S)
+            pause(RENEWAL_S)
         return lock
 
     def release(self, client, lock):

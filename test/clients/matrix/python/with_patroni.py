@@ -4,11 +4,10 @@ test/clients/matrix/python/with_patroni.py
 """
 import inspect
 import logging
-import time
 
 from patroni.dcs import get_dcs
 
-from application import CA, CERT, KEY, PASSWORD, PREFIX, RENEWAL_S, TIMEOUT_S, TTL, URLS, USER, released, say, serve, show, spawn
+from application import CA, CERT, KEY, PASSWORD, PREFIX, RENEWAL_S, TIMEOUT_S, TTL, URLS, USER, pause, released, say, serve, show, spawn
 
 
 def connect(name):
@@ -27,7 +26,7 @@ def loop(parts, dcs, step):
         except Exception as error:
             for part in parts:
                 say("retry", part, repr(error))
-        time.sleep(RENEWAL_S)
+        pause(RENEWAL_S)
 
 
 def call(method, cluster):

@@ -7,9 +7,8 @@ import json
 import os
 import signal
 import subprocess
-import time
 
-from application import CA, CERT, DATA, KEY, PASSWORD, PREFIX, TIMEOUT_S, TTL, USER, released, say, serve, show, spawn
+from application import CA, CERT, DATA, KEY, PASSWORD, PREFIX, TIMEOUT_S, TTL, USER, pause, released, say, serve, show, spawn
 
 SETTINGS = {"endpoints": os.environ["MATRIX_ENDPOINTS"], "user": USER, "password": PASSWORD, "cacert": CA, "cert": CERT, "key": KEY,
             "command-timeout": "%ds" % TIMEOUT_S, "dial-timeout": "%ds" % TIMEOUT_S}
@@ -34,12 +33,12 @@ def persist(part, *words):
             return run(*words)
         except RuntimeError as error:
             say("retry", part, error)
-            time.sleep(1)
+            pause()
 
 
 def report_end(verb, part, process):
     say(verb, part, process.communicate()[1], "status %d" % process.returncode)
-    time.sleep(1)
+    pause()
 
 
 def decoded(kvs):
@@ -62,7 +61,7 @@ def keep_view():
             view |= decoded(event["kv"] for event in json.loads(line)["Events"] or [])
             show("watch", view)
         say("error", "watch", "status %d" % process.wait())
-        time.sleep(1)
+        pause()
 
 
 def keep_lease():

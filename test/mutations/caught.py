@@ -41,7 +41,8 @@ def test_by_unit_test(build, monkeypatch, name, program, test):
     """The unit test fails with the mutation, and passes without it."""
     monkeypatch.delenv("SEED", raising=False)       # the default seeds reach each mutation, and others may not
     environment = {"ONLY_TEST": test, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
-    assert re.search(r"^not ok \d+ - %s$" % test, run_mutant(build, name, "test/unit/" + program, **environment).stdout, re.M)
+    # If the failure also leaves the teardown to fail, cmocka adds the reason to the line.
+    assert re.search(r"^not ok \d+ - %s( |$)" % test, run_mutant(build, name, "test/unit/" + program, **environment).stdout, re.M)
     assert re.search(r"^ok \d+ - %s$" % test, run(build + "/test/unit/" + program, **environment).stdout, re.M)
 
 

@@ -5,25 +5,19 @@ test_ask_OBJS := src/backend/replication/peer/request.o src/backend/network/outb
 test_ask_EXTRA := test/unit/fixtures/check_failed.o
 UNIT_TESTS += test_compare
 UNIT_TESTS += test_consensus test_consensus_full
-test_consensus_OBJS := $(patsubst %.c,%.o,$(filter-out %/raftmain.c,$(wildcard src/backend/replication/consensus/*.c))) \
-	$(patsubst %.c,%.o,$(wildcard src/backend/replication/raft/*.c src/backend/storage/wal/*.c src/backend/base/format/*.c \
-	src/backend/base/ipc/*.c src/backend/base/port/*.c)) src/backend/storage/store/write/growth.o $(LOG_OBJS)
 test_consensus_LIBS := -Wl,--wrap=entry_level
 test_consensus_EXTRA := test/unit/fixtures/consensus_fixture.o test/unit/fixtures/ipc_fixture.o
-test_consensus_full_OBJS = $(test_consensus_OBJS)
 test_consensus_full_EXTRA = $(test_consensus_EXTRA)
 UNIT_TESTS += test_blackhole
-test_blackhole_OBJS = $(test_consensus_OBJS)
 test_blackhole_EXTRA := test/unit/fixtures/raft_fixture.o test/unit/fixtures/ipc_fixture.o
 UNIT_TESTS += test_identity
 test_identity_EXTRA := test/unit/fixtures/members_fixture.o test/unit/fixtures/ipc_fixture.o
 UNIT_TESTS += test_link
 test_link_EXTRA := test/unit/fixtures/ipc_fixture.o
-# Process raft of several members: what test_consensus links, and a fixture.
+# Process raft of several members.
 MEMBERS_TESTS := test_members test_members_compaction test_members_fairqueue test_members_forward test_members_handover test_members_input test_members_leases test_members_liveness test_members_repair
 UNIT_TESTS += $(MEMBERS_TESTS)
-$(foreach test,$(MEMBERS_TESTS),$(eval $(test)_OBJS = $$(test_consensus_OBJS)) \
-	$(eval $(test)_EXTRA := test/unit/fixtures/members_fixture.o test/unit/fixtures/ipc_fixture.o))
+$(foreach test,$(MEMBERS_TESTS),$(eval $(test)_EXTRA := test/unit/fixtures/members_fixture.o test/unit/fixtures/ipc_fixture.o))
 UNIT_TESTS += test_no_majority
 test_no_majority_EXTRA := test/sim/simdisk.o test/unit/fixtures/node_fixture.o
 RAFT_TESTS := test_raft test_raft_rounds test_raft_changes test_raft_witness test_raft_forks test_raft_floor test_raft_handover

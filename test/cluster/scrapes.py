@@ -104,8 +104,9 @@ def test_checks_that_wait_count_once(cluster):
 
 def test_as_etcd_feature_gates(program):
     with Node(program, ["--feature-gates=CompactHashCheck=true,FastLeaseKeepAlive=false"]) as node:
-        off = ("AllAlpha", "InitialCorruptCheck", "LeaseCheckpoint", "LeaseCheckpointPersist", "PriorityRequest", "SetMemberLocalAddr", "StopGRPCServiceOnDefrag")
+        off = ("AllAlpha", "InitialCorruptCheck", "LeaseCheckpointPersist", "PriorityRequest", "SetMemberLocalAddr", "StopGRPCServiceOnDefrag")
         assert series(node, "etcd_server_feature_enabled") == {
+            '{name="LeaseCheckpoint",stage="ALPHA"}': 1,
             '{name="CompactHashCheck",stage="ALPHA"}': 1, '{name="TxnModeWriteWithSharedBuffer",stage="BETA"}': 1,
             '{name="FastLeaseKeepAlive",stage="BETA"}': 0, '{name="AllBeta",stage="BETA"}': 0, **{'{name="%s",stage="ALPHA"}' % name: 0 for name in off}}
 

@@ -543,7 +543,9 @@ what_means_nothing_here_is_accepted_with_a_warning(void **state)
 	assert_non_null(strstr(errors, "\"gate\":\"LeaseCheckpointPersist\""));
 	assert_true(config_gate("LeaseCheckpoint"));
 	assert_true(config_gate("FastLeaseKeepAlive"));
-	refused("--feature-gates=LeaseCheckpointPersist=true",
+	accepted("");
+	assert_true(config_gate("LeaseCheckpoint"));
+	refused("--feature-gates=LeaseCheckpoint=false,LeaseCheckpointPersist=true",
 			"--feature-gates: LeaseCheckpointPersist needs LeaseCheckpoint");
 	accepted("--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true");
 	assert_string_equal(errors, "");

@@ -682,6 +682,26 @@ a_renewal_is_not_overtaken_by_what_was_left(void **state)
 	end_net(net);
 }
 
+/* [consensus-14] A renewal counts although the entry that clears the checkpoint is not applied. */
+static void
+a_checkpoint_does_not_delay_a_renewal(void **state)
+{
+	Net *net = begin_new();
+	Node *first = leader(net);
+	Backend near = begin_backend(first), other = begin_backend(first);
+
+	(void) state;
+	grant(net, &near, 7, 400);
+	ticks(net, 390 * SECOND);
+	first->applier_stands = true;
+	assert_int_equal(ask(net, &near, QUESTION_KEEP_ALIVE, 7).sequence, 0);
+	ticks(net, SECOND);
+	first->applier_stands = false;
+	ticks(net, 20 * SECOND);
+	assert_in_range(ask(net, &other, QUESTION_TIME_TO_LIVE, 7).lease.remaining, 370, 400);
+	end_net(net);
+}
+
 /* The time of the turn is that of the clock: raft does not stand still. */
 typedef struct TurnClock
 {
@@ -750,6 +770,7 @@ main(void)
 		cmocka_unit_test(what_is_taken_over_does_not_run_out_at_once),
 		cmocka_unit_test(what_long_leases_have_left_outlasts_a_leader),
 		cmocka_unit_test(a_renewal_is_not_overtaken_by_what_was_left),
+		cmocka_unit_test(a_checkpoint_does_not_delay_a_renewal),
 		cmocka_unit_test(a_quorum_may_take_its_time),
 	};
 

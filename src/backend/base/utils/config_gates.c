@@ -26,7 +26,7 @@ static const Gate gates[] = {
 	{"CompactHashCheck", false, "AllAlpha", ""},
 	{"TxnModeWriteWithSharedBuffer", true, "AllBeta",
 	 "transactions read the tree that they write; there is no buffer to share or copy"},
-	{"LeaseCheckpoint", false, "AllAlpha", ""},
+	{"LeaseCheckpoint", true, "AllAlpha", ""},
 	{"LeaseCheckpointPersist", false, "AllAlpha", "lease checkpoints are always persisted"},
 	{"SetMemberLocalAddr", false, "AllAlpha", ""},
 	{"FastLeaseKeepAlive", true, "AllBeta", ""},

@@ -48,6 +48,56 @@ test_quota(void **state)
 	expect_failure(client, RUSD_NOSPACE); /* QUOTA-7: here the applier refuses it */
 }
 
+/* An unfinished compaction hides the size: puts neither pass the quota nor raise the alarm. */
+static void
+test_hidden_size(void **state)
+{
+	Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+	_Atomic uint32_t *is_replaying = &fixture->shm->root->is_replaying;
+	Client *first, *second, *deleter;
+
+	(void) state;
+	config.quota_mode = "etcd";
+	config.quota_backend_bytes = 1;
+	atomic_store(is_replaying, 1);
+	first = begin_put("a", 1);
+	assert_int_equal(serve(), 0);
+	request.key = (ProtobufCBinaryData){.data = (uint8_t[]){'a'}, .len = 1};
+	deleter = call_begin("/etcdserverpb.KV/DeleteRange", &request);
+	serve_until(deleter);
+	assert_int_equal(deleter->code, 0);
+	call_end(deleter);
+	assert_false(first->answered);
+	/* The puts fit.  The second one does not overtake the first. */
+	config.quota_backend_bytes = 1 << 30;
+	second = begin_put("b", 1);
+	serve_until(first);
+	serve_until(second);
+	assert_int_equal(first->code, 0);
+	assert_int_equal(second->code, 0);
+	for (int i = 0; i < 2; i++)
+	{
+		Client *client = i == 0 ? first : second;
+		Etcdserverpb__PutResponse *put;
+
+		call_pull(client);
+		put = etcdserverpb__put_response__unpack(NULL, client->reply.length, client->reply.data);
+		assert_non_null(put);
+		assert_int_equal(put->header->revision, store_root(fixture->store)->revision - 1 + i);
+		etcdserverpb__put_response__free_unpacked(put, NULL);
+		call_end(client);
+	}
+	/* This one does not. */
+	config.quota_backend_bytes = 1;
+	first = begin_put("c", 1);
+	assert_int_equal(serve(), 0);
+	assert_int_equal(store_root(fixture->store)->alarms, 0);
+	atomic_store(is_replaying, 0);
+	turn();
+	serve_until(first);
+	expect_failure(first, RUSD_NOSPACE);
+}
+
 /* A put that raft refuses because the disk has no room. */
 static void
 refuse_one(Status status)
@@ -175,6 +225,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_quota),
+		TEST(test_hidden_size),
 		TEST(test_full_disk),
 		TEST(test_full_member),
 	};

@@ -648,7 +648,9 @@ kv_put(RpcCall *call)
 	Status status;
 
 	status = snapshot_current(call->rpc, &shared);
-	if (status == RUSD_OK && !quota_fits(call->rpc, quota_cost_put(put)))
+	if (status == RUSD_OK)
+		status = quota_check_write(call->rpc, quota_cost_put(put));
+	if (status == RUSD_NOSPACE)
 		return quota_exceeded(call);
 	if (status == RUSD_OK)
 		status = put_check(put);

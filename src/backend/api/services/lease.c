@@ -68,10 +68,10 @@ lease_grant(RpcCall *call)
 	SharedSnapshot *shared;
 	Status status = snapshot_current(call->rpc, &shared);
 
+	if (status == RUSD_OK)
+		status = quota_check_write(call->rpc, GRANT_COST);
 	if (status != RUSD_OK)
-		return status;
-	if (!quota_fits(call->rpc, GRANT_COST))
-		return quota_exceeded(call);
+		return status == RUSD_NOSPACE ? quota_exceeded(call) : status;
 	/*
 	 * Choose an id if the request has none (LEASE-1).  With 63 random bits, an id is practically
 	 * unique.  The request keeps the id, so that a second proposal has the same one.

@@ -592,7 +592,9 @@ kv_txn(RpcCall *call)
 		return RUSD_NOT_SUPPORTED_FOR_LEARNER;
 	/* Like etcd, this checks the quota before it checks the transaction itself (TXN-1). */
 	status = snapshot_current(call->rpc, &shared);
-	if (status == RUSD_OK && !quota_fits(call->rpc, quota_cost_txn(txn)))
+	if (status == RUSD_OK)
+		status = quota_check_write(call->rpc, quota_cost_txn(txn));
+	if (status == RUSD_NOSPACE)
 		return quota_exceeded(call);
 	if (status == RUSD_OK)
 		status = txn_check(txn, config.max_txn_ops, &call->arena);

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import collections
 import os
+import pathlib
 import random
 import signal
 import threading
@@ -16,6 +17,7 @@ import pytest
 
 from cluster import Cluster, Member
 from node import PATIENCE, Client, Node, check, error_of, kill_together, noise, send, wait_until
+from paste import logged, obey
 from volumes import error_of_write, tmpfs
 
 pytestmark = pytest.mark.slow
@@ -98,6 +100,56 @@ def test_alone(server: str) -> None:
         client.close()
 
 
+def fill_with_history(client: Client) -> int:
+    """Returns a revision that has a key which was deleted afterwards."""
+    revision = client.put(b"/precious", b"1").header.revision
+    client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"/precious"))
+    while not alarms(client):
+        check(error_of(client.put, b"/tenant/a", os.urandom(400000)) in (None, FULL), "a put fails")
+    return revision
+
+
+def has_precious(client: Client, revision: int) -> bool:
+    return error_of(client.call, "KV/Range", client.message("RangeRequest", key=b"/precious", revision=revision)) is None
+
+
+@pytest.mark.parametrize("retention", [["--auto-compaction-retention=72h"], ["--auto-compaction-mode=revision", "--auto-compaction-retention=1000"],
+                                       ["--auto-compaction-retention=72h", "--archive-command=false"]], ids=["periodic", "revision", "failing-archive"])
+def test_retention(server: str, ctl: str, retention: list[str]) -> None:
+    """[consensus-33] Without the retention, the leader would compact at every tick."""
+    with Node(server, [SMALL, "--quota-history=0s", *retention]) as node:
+        client = Client(node.endpoint)
+        revision = fill_with_history(client)
+        logged(node, "compaction-command")
+        check(has_precious(client, revision), "the history is cut")
+        client.close()
+        node.stop()
+        advised = sum("compaction-command" in line for line in node.log())
+        node.start()
+        client = Client(node.endpoint)
+        wait_until(lambda: sum("compaction-command" in line for line in node.log()) > advised, "the advice is repeated")
+        check(error_of(client.put, b"/new", b"1") == FULL, "a new key is taken")
+        check(has_precious(client, revision), "the history is cut after a restart")
+        obey(ctl, logged(node, "usage-command"), node.directory)
+        obey(ctl, logged(node, "compaction-command"), node.directory)
+        wait_until(lambda: error_of(client.put, b"/new", b"1") is None, "new keys are taken again")
+        client.close()
+
+
+def test_retention_with_archive(server: str, tmp_path: pathlib.Path) -> None:
+    """[consensus-33] The leader compacts as far as the archive has come."""
+    flags = [SMALL, "--quota-history=0s", "--auto-compaction-retention=72h", "--archive-dir=%s" % tmp_path, "--archive-timeout=1s"]
+    with Node(server, flags) as node:
+        client = Client(node.endpoint)
+        revision = client.put(b"/precious", b"1").header.revision
+        for _ in range(38):
+            client.put(b"/tenant/a", os.urandom(400000))
+        wait_until(lambda: not has_precious(client, revision), "archived history is compacted")
+        compacted = node.metrics()["etcd_debugging_mvcc_compact_revision"]
+        check(compacted <= node.metrics()["rusd_archive_revision"], "the compaction is ahead of the archive")
+        client.close()
+
+
 @pytest.mark.parametrize("mode", ["serve", "etcd"])
 def test_never_full(server: str, mode: str) -> None:
     """The store was filled and emptied four times since its last checkpoint.  After a crash, all that is applied again at once."""
@@ -147,7 +199,7 @@ def test_checkpoint_over_the_quota(server: str, emptied: bool) -> None:
             client.put(b"/nodes/a", b"1")
             check(alarms(client) == [], "there is an alarm")
         else:
-            wait_until(lambda: error_of(client.put, b"/nodes/a", b"0") == FULL, "a put is refused")
+            check(error_of(client.put, b"/nodes/a", b"0") == FULL, "the first put passes the quota")
             wait_until(lambda: alarms(client), "an alarm")
         client.close()
 

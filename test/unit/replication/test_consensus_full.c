@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/ipc/requests.h"
+#include "base/ipc/timeline.h"
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/consensus_fixture.h"
@@ -572,6 +573,72 @@ it_compacts_past_one_bulk_delete(void **state)
 	end_world(world);
 }
 
+/* [consensus-33] */
+static void
+a_retention_limits_the_step_past_a_bulk_delete(void **state)
+{
+	static const struct
+	{
+		int64_t deleted_at;
+		uint32_t compactions;
+	} cases[] = {{14, 1}, {15, 0}, {19, 0}, {20, 1}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		World *world = begin_world_retaining(UINT64_MAX, 0, 5);
+
+		settle(world);
+		assert_int_equal(compactions_after(world, cases[i].deleted_at), cases[i].compactions);
+		end_world(world);
+	}
+}
+
+/* Revision n is that of second n.  Returns the number of compactions until revision `end`. */
+static uint32_t
+compactions_until(World *world, int64_t end)
+{
+	uint32_t before = world->seen_count;
+	uint32_t count = 0;
+
+	while (world->root.revision < end)
+	{
+		world->root.revision++;
+		wait_ticks(world, 10);
+	}
+	for (uint32_t i = before; i < world->seen_count; i++)
+		count += world->seen[i].header.kind == ENTRY_COMPACT;
+	return count;
+}
+
+/* [consensus-33] Compactions for room alone would begin after a minute. */
+static void
+a_retention_limits_compactions_for_room(void **state)
+{
+	World *world = begin_world_retaining(160 * SHM_FRAME_BYTES, 200000 * MS, 0);
+
+	(void) state;
+	world->root.pages_used = 140;
+	assert_int_equal(compactions_until(world, 195), 0);
+	assert_true(compactions_until(world, 280) > 5);
+	end_world(world);
+	/* After a start, the applier knows what is old.  Nothing later is compacted. */
+	world = begin_world_retaining(160 * SHM_FRAME_BYTES, 200000 * MS, 0);
+	world->root.pages_used = 140;
+	atomic_store(&world->shm->timeline->expired, 10);
+	assert_true(compactions_until(world, 90) > 0);
+	world->root.compacted = 10;
+	assert_int_equal(compactions_until(world, 195), 0);
+	end_world(world);
+	world = begin_world_retaining(160 * SHM_FRAME_BYTES, 0, 150);
+	world->root.pages_used = 140;
+	assert_int_equal(compactions_until(world, 150), 0);
+	assert_true(compactions_until(world, 170) > 0);
+	world->root.compacted = 40;
+	assert_int_equal(compactions_until(world, 190), 0);
+	end_world(world);
+}
+
 int
 main(void)
 {
@@ -590,6 +657,8 @@ main(void)
 		cmocka_unit_test(estimates_above_the_data_file_limit),
 		cmocka_unit_test(a_put_larger_than_the_reserve_must_fit_on_disk),
 		cmocka_unit_test(it_compacts_past_one_bulk_delete),
+		cmocka_unit_test(a_retention_limits_the_step_past_a_bulk_delete),
+		cmocka_unit_test(a_retention_limits_compactions_for_room),
 	};
 
 	alarm(120);

@@ -15,6 +15,17 @@
 /* Keeps a response, and the work for it, small. */
 #define SPANS_LISTED_MAX 4096
 
+/* How much history a compaction for space keeps at least [consensus-33]. */
+static uint64_t
+quota_history_ns(void)
+{
+	uint64_t period_ns = 0, revisions;
+
+	if (!config_archives())
+		(void) config_auto_compaction(&config, &period_ns, &revisions);
+	return Max((uint64_t) config.quota_history, period_ns);
+}
+
 /*
  * Any user may call this.  It shows when the revision rose, which every response header reveals to a
  * client that polls, and nothing about keys.
@@ -66,7 +77,7 @@ admin_revision_times(RpcCall *call)
 	response.oldest_revision = result.oldest.first;
 	response.oldest_ms = result.oldest.latest_ms;
 	response.compacts_near_quota = config_serves_when_full();
-	response.quota_history_ms = (uint64_t) config.quota_history / 1000000;
+	response.quota_history_ms = quota_history_ns() / 1000000;
 	return call_answer_message(call, &response.base);
 }
 

@@ -82,6 +82,11 @@ typedef struct RevisionTimes
 	uint64_t first_index;
 	uint64_t first_position;
 	bool has_copies; /* the batch has revisions of another cluster */
+	/* For times_find_expired(). */
+	uint64_t retention_ns; /* the period of --auto-compaction-retention, or 0 */
+	uint64_t started_ns;   /* monotonic */
+	uint64_t started_ms;   /* by the wall clock */
+	uint64_t next_find_ns;
 } RevisionTimes;
 
 /* For deletes.c. */
@@ -337,6 +342,8 @@ extern void applier_load_times(Applier *applier);
 extern void times_begin(Applier *applier, uint64_t began_ns);
 /* Records that the store's newest revisions happened at unknown times before `began_ns`. */
 extern void times_skip(Applier *applier, uint64_t began_ns);
+/* Updates Timeline.expired, if that is due. */
+extern void times_find_expired(Applier *applier, uint64_t now_ns);
 /* For an entry that has changed the revision. */
 extern void times_note_entry(Applier *applier, const WalRecord *record);
 /* Call it before the batch is published.  Its entries were committed by `began_ns`. */

@@ -109,6 +109,7 @@ applier_main(void)
 	if (status != RUSD_OK)
 		log_stop("could not open the store", LOG_TEXT("error", status_text(status)));
 	applier_load_times(applier);
+	(void) config_auto_compaction(&config, &applier->times.retention_ns, &(uint64_t){0});
 	if (config_gate("CompactHashCheck"))
 		whole_hash_most_bytes = UINT64_MAX;
 	for (;;)

@@ -24,6 +24,8 @@
  */
 #define SPAN_PAUSE_MS 4
 #define SPAN_BURST_MS (64 * SPAN_MS)
+/* The store has at most one time record per minute. */
+#define FIND_EXPIRED_EVERY_NS UINT64_C(60000000000)
 
 /* Reads both clocks together, because a wait between the reads would shift the result. */
 uint64_t
@@ -158,6 +160,31 @@ void
 times_skip(Applier *applier, uint64_t began_ns)
 {
 	add_span(applier, 0, times_wall_ms(applier, began_ns));
+}
+
+/*
+ * [consensus-33] Raft has no revision samples from before the start, and spans may cover only a day,
+ * so this reads the store's time records.  A later step of the wall clock ages nothing.
+ */
+void
+times_find_expired(Applier *applier, uint64_t now_ns)
+{
+	RevisionTimes *times = &applier->times;
+	uint64_t age_ms;
+
+	if (likely(times->retention_ns == 0) || now_ns < times->next_find_ns)
+		return;
+	if (times->next_find_ns == 0)
+	{
+		times->started_ns = now_ns;
+		times->started_ms = times_wall_ms(applier, now_ns);
+	}
+	times->next_find_ns = now_ns + FIND_EXPIRED_EVERY_NS;
+	age_ms = (times->retention_ns - Min(times->retention_ns, now_ns - times->started_ns)) /
+			 TIMES_NS_PER_MS;
+	atomic_store_explicit(&applier->shm->timeline->expired,
+						  store_old_revision(applier->store, times->started_ms, age_ms),
+						  memory_order_relaxed);
 }
 
 /* ---- batches ---- */

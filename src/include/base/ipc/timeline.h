@@ -107,6 +107,8 @@ typedef struct Timeline
 	_Atomic uint64_t epoch;
 	_Atomic uint64_t begin;
 	_Atomic uint64_t end;
+	/* A revision from before the start that is older than a periodic retention, or 0. */
+	_Atomic int64_t expired;
 	struct
 	{
 		_Atomic uint64_t change_count;

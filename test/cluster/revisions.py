@@ -187,12 +187,34 @@ def test_forcing_under_a_standby(program, ctl):
         with tools.follow([survivor], [standby]):
             wait_until(lambda: revision_of(standby) == last_skip(survivor)[1], "the standby has passed the skip")
         floor = check_skipped(Client(survivor.endpoint), kept, lost, began)
-        # The only voter has every write.
+        # A flag that is left in place skips nothing.
         survivor.stop()
         survivor.start()
         assert revision_of(survivor) == floor + 3
         tools.switch([survivor], [standby], "--stop-command", "kill -KILL %d" % survivor.pid)
         assert revision_of(standby) == floor + 3
+
+
+@pytest.mark.parametrize("by_flag", [True, False], ids=["flag", "command"])
+def test_copy_that_is_put_back(node, client, ctl, tmp_path, by_flag):
+    kept = client.put(b"key", b"kept").header.revision
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "copy")
+    node.start()
+    lost, began = Client(node.endpoint).put(b"key", b"lost").header.revision, clock_revision()
+    node.stop(signal.SIGKILL)
+    shutil.rmtree(node.data)
+    shutil.copytree(tmp_path / "copy", node.data)
+    if by_flag:
+        node.flags.append("--force-new-cluster")
+    else:
+        assert "the revision will skip ahead" in told(ctl, "force-new-cluster", "--data-dir", node.data)
+    node.start()
+    floor = check_skipped(Client(node.endpoint), kept, lost, began)
+    assert node.logged("the revision will skip ahead" if by_flag else "applied rusdctl force-new-cluster")
+    node.stop()
+    node.start()
+    assert revision_of(node) == floor + 3
 
 
 def test_lost_source(program, ctl, node, client):

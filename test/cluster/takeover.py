@@ -475,6 +475,12 @@ def test_restored_directories() -> None:
         content.told(takeovers.CTL, "--endpoints", old.endpoint, "snapshot", "save", first)
         kill(old)
         etcd_restore(first, one)
+        for words, skips in ([], True), (["--bump-revision=0"], False):
+            with Node(takeovers.RUSD, start=False) as imported:
+                done = content.run(takeovers.CTL, "import", "--from-data-dir", one.data, "--data-dir", imported.data, *words)
+                check(done.returncode == 0 and ("the revision will skip ahead" in done.stderr) == skips, done.stderr)
+                imported.start()
+                check(keys(imported) == {b"a"} and (status(imported)["header"]["revision"] > 2) == skips, "an import skips like a takeover")
         one.start()
         check(keys(one) == {b"a"} and len(members(one)) == 1, "one member has the snapshot's keys")
         check(last_skip(one)[0] == 2, "it has skipped from the snapshot's revision")

@@ -101,11 +101,11 @@ one_of_several_is_alone(void **state)
 		assert_int_equal(removed, 3);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
 		assert_true(shm->recovered->hard_state.term > term);
-		/* After a restart nothing has changed.  Using the flag again has no effect. */
+		/* After a restart nothing has changed.  A flag that is left in place has no effect. */
 		sim_disk_power_cut(disk);
 		assert_int_equal(node_start(shm, &disk->ops, NULL, message, sizeof(message)), RUSD_OK);
-		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
-										   message, sizeof(message)),
+		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_STALE_FLAG,
+										   &removed, message, sizeof(message)),
 						 RUSD_OK);
 		assert_int_equal(removed, 0);
 		expect_alone(shm->recovered, ids[own], lengthof(ids) + entries);
@@ -230,17 +230,22 @@ a_tagged_log_gets_a_new_history(void **state)
 	shm_destroy(shm);
 }
 
-/* The level of the directory does not matter. */
+/* And only if the flag was left in place.  The level of the directory does not matter. */
 static void
 only_the_sole_voter_keeps_its_revision(void **state)
 {
 	static const uint64_t ids[] = {3, 5};
 	static const struct
 	{
+		uint32_t count;
 		uint64_t learner;
+		ForceOrigin origin;
 		uint32_t level;
 		uint64_t entries;
-	} rows[] = {{0, RUSD_LEVEL, 2}, {3, RUSD_LEVEL, 3}, {5, RUSD_LEVEL, 1}, {0, 1, 2}};
+	} rows[] = {{2, 0, FORCE_BY_FLAG, RUSD_LEVEL, 2},      {2, 3, FORCE_BY_FLAG, RUSD_LEVEL, 3},
+				{2, 5, FORCE_BY_FLAG, RUSD_LEVEL, 2},      {2, 0, FORCE_BY_FLAG, 1, 2},
+				{1, 0, FORCE_BY_FLAG, RUSD_LEVEL, 1},      {1, 0, FORCE_BY_REQUEST, RUSD_LEVEL, 1},
+				{1, 0, FORCE_BY_STALE_FLAG, RUSD_LEVEL, 0}};
 	Shm *shm = make_shm();
 	char message[256] = "";
 	uint32_t removed;
@@ -248,13 +253,13 @@ only_the_sole_voter_keeps_its_revision(void **state)
 	(void) state;
 	for (size_t i = 0; i < lengthof(rows); i++)
 	{
-		SimDisk *disk = make_member(shm, ids, lengthof(ids), 3, rows[i].learner);
+		SimDisk *disk = make_member(shm, ids, rows[i].count, 3, rows[i].learner);
 
 		shm->recovered->directory_version = rows[i].level;
-		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, FORCE_BY_FLAG, &removed,
+		assert_int_equal(node_force_single(shm, &disk->ops, &clock_os, rows[i].origin, &removed,
 										   message, sizeof(message)),
 						 RUSD_OK);
-		expect_alone(shm->recovered, 3, lengthof(ids) + rows[i].entries);
+		expect_alone(shm->recovered, 3, rows[i].count + rows[i].entries);
 		sim_disk_destroy(disk);
 	}
 	shm_destroy(shm);

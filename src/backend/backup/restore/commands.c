@@ -347,6 +347,7 @@ read_etcd_directory(const char *path, RestorePlan *plan, EtcdDirectory *etcd)
 		return false;
 	plan->log_end = etcd->last_index;
 	plan->log_committed = etcd->committed;
+	plan->skips &= etcddir_is_restored(etcd);
 	if (etcd->v2_key[0] != '\0')
 		log_warn("etcd has keys of the v2 API, which rusd does not serve: they are left out");
 	return true;

@@ -260,13 +260,6 @@ bootstrap(Shm *shm, const StartupOrders *orders, ArchiveHandler *handler, char *
 			   : found_cluster(shm, read_initial_cluster(), message, message_size);
 }
 
-/* A flag that was left in place would discard the writes of the members that have joined since. */
-static bool
-force_flag_is_stale(const NodeRecovered *found)
-{
-	return fs_probe(my_fs, FORCE_FLAG_FILE) != -ENOENT && found->configuration.member_count > 1;
-}
-
 /* Notes for the next start whether this one had --force-new-cluster, and ends what concerned a bootstrap. */
 static void
 settle_orders(void)
@@ -308,40 +301,52 @@ read_history_id(Shm *shm, uint64_t *id)
 	return status;
 }
 
-/* The flag is the override for a refusal of rusdctl force-new-cluster, so this only warns. */
-static void
+typedef struct ArchiveComparison
+{
+	uint64_t history_id;
+	bool is_unread;
+	bool is_ahead;
+} ArchiveComparison;
+
+static ArchiveComparison
 compare_with_archive(Shm *shm, ArchivedEnd *archived_end)
 {
 	LogPosition last = {term_untagged(shm->recovered->last_term), shm->recovered->last_index},
 				end = {0};
-	uint64_t history_id;
+	ArchiveComparison result = {0};
 
 	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
-		return;
-	if (read_history_id(shm, &history_id) == RUSD_OK)
-		(void) archived_end(history_id, &end);
+		return result;
+	result.is_unread = read_history_id(shm, &result.history_id) != RUSD_OK;
+	if (!result.is_unread)
+		result.is_unread = !archived_end(result.history_id, &end);
 	else
 		log_warn("could not check whether the archive has later writes than this member",
 				 LOG_TEXT("error", "the store is unreadable"));
-	if (logpos_lacks(last, end))
-		log_warn("the archive has later writes than this member, and --force-new-cluster continues "
-				 "without them: to keep them, stop this member, and restore the archive "
-				 "(doc/disaster-recovery.md)",
-				 LOG_ID("history-id", history_id), LOG_UNSIGNED("last-index", last.index));
+	result.is_ahead = logpos_lacks(last, end);
+	return result;
 }
 
 static Status
 force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t message_size)
 {
 	const NodeRecovered *found = shm->recovered;
-	bool is_stale = force_flag_is_stale(found);
+	bool is_stale = fs_probe(my_fs, FORCE_FLAG_FILE) != -ENOENT;
 	uint32_t removed;
 	Status status;
 
-	/* Some single members always have the flag, which then changes nothing. */
-	if (!is_stale && found->configuration.member_count + found->change_count > 1)
+	/* Some single members always have the flag, which changes nothing after its first start. */
+	if (!is_stale || (found->configuration.member_count == 1 && found->change_count > 0))
 	{
-		compare_with_archive(shm, archived_end);
+		ArchiveComparison archive = compare_with_archive(shm, archived_end);
+
+		/* The flag is the override for a refusal of rusdctl force-new-cluster, so this only warns. */
+		if (archive.is_ahead)
+			log_warn("the archive has later writes than this member, and --force-new-cluster "
+					 "continues without them: to keep them, stop this member, and restore the "
+					 "archive (doc/disaster-recovery.md)",
+					 LOG_ID("history-id", archive.history_id),
+					 LOG_UNSIGNED("last-index", found->last_index));
 		log_info("if writes may be lost, " SKIP_NOTICE,
 				 LOG_TEXT("revision-skip", config.revision_skip));
 	}
@@ -360,7 +365,26 @@ force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t mes
 	return status;
 }
 
-/* If the node dies before the outcome is recorded, the reconciler finds a single voter. */
+/*
+ * A stopped member that is alone may be a copy that was put back.  It has no peers to ask, and would
+ * issue revisions again before the reconciler sees the request.
+ */
+static bool
+accepts_request_alone(Shm *shm, StartupOrders *orders, ArchivedEnd *archived_end)
+{
+	const NodeRecovered *found = shm->recovered;
+	ArchiveComparison archive;
+
+	if (orders->is_restart || found->configuration.member_count != 1 || found->change_count != 0 ||
+		found->configuration.members[0].id != found->member_id ||
+		!order_is_fresh(my_fs, FORCE_FILE))
+		return false;
+	archive = compare_with_archive(shm, archived_end);
+	orders->is_uncompared = archive.is_unread;
+	return !archive.is_ahead;
+}
+
+/* If the node dies before the outcome is recorded, it is a single voter, and at most skips again. */
 static Status
 apply_force_request(Shm *shm, bool is_uncompared, char *message, size_t message_size)
 {
@@ -492,7 +516,8 @@ startup_main(Shm *shm, const StartupOrders *given, ArchiveHandler *handler,
 									: recover_member(shm, &own, message, sizeof(message));
 	if (status == RUSD_NOT_FOUND)
 		status = bootstrap(shm, orders, handler, message, sizeof(message));
-	else if (status == RUSD_OK && orders->must_force && force_is_requested(my_fs))
+	else if (status == RUSD_OK && force_is_requested(my_fs) &&
+			 (orders->must_force || accepts_request_alone(shm, &own, archived_end)))
 		status = apply_force_request(shm, orders->is_uncompared, message, sizeof(message));
 	/* After a crash of the running node its cluster may have new members. */
 	else if (status == RUSD_OK && config.force_new_cluster && !is_after_crash)

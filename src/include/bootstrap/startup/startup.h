@@ -56,15 +56,15 @@ extern bool node_may_stand_alone(const Shm *shm, FileOps *fs, char *message, siz
 
 typedef enum ForceOrigin
 {
-	FORCE_BY_FLAG,       /* changes nothing if the member is alone already */
-	FORCE_BY_STALE_FLAG, /* the previous start had the flag too, and members have joined */
+	FORCE_BY_FLAG,       /* the previous start did not have it */
+	FORCE_BY_STALE_FLAG, /* it did: refuses if members have joined, or changes nothing */
 	FORCE_BY_REQUEST     /* of rusdctl force-new-cluster, which the reconciler has accepted */
 } ForceOrigin;
 
 /*
  * For --force-new-cluster (BOOT-37), after node_start(): makes this member the only one of its
  * cluster, and a voter.  The whole log counts as committed, because nobody can know which entries
- * were acknowledged.  If another member may have had more, the revision skips (store/skip.h).
+ * were acknowledged.  Another member or a later copy may have had more, so the revision skips.
  *
  * Sets *removed to the number of members that it has removed.  Returns RUSD_INVALID, and leaves the
  * WAL unchanged, if start_decide() refuses or the forcing cannot be recorded outside of the WAL.

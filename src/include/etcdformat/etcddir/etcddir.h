@@ -36,6 +36,13 @@ typedef struct EtcdDirectory
 	char message[512];
 } EtcdDirectory;
 
+/* etcdutl snapshot restore writes term 1, and etcd's first election ends it. */
+static inline bool
+etcddir_is_restored(const EtcdDirectory *directory)
+{
+	return directory->last_term == 1;
+}
+
 /*
  * `snap` and `wal` are the paths of etcd's two directories.  No function changes a file.  Each returns
  * false with an explanation in directory->message.

@@ -13,7 +13,7 @@ import subprocess
 
 import pytest
 
-from node import PATIENCE, Client, Node, check
+from node import PATIENCE, Client, Node, check, without
 
 pytestmark = pytest.mark.slow
 
@@ -188,3 +188,49 @@ def test_nothing_to_take_over(program):
         serves(node)
         node.flags.pop()
         check(serves(node) == 1, "a member with data is affected")
+
+
+def exposed(node):
+    return ["--listen-client-urls=http://0.0.0.0:%d" % node.client]
+
+
+def test_nothing_to_force(program, ctl):
+    with Node(program, start=False) as node:
+        node.flags = ["--force-new-cluster", "--listen-peer-urls=http://0.0.0.0:%d" % node.peer]
+        refusal(node, "nothing-to-force")
+        node.flags = ["--force-new-cluster", *exposed(node)]
+        message = refusal(node, "nothing-to-force")
+        check(run(*node.argv(), re.search(r"add (--[\w=-]+)", message)[1], "--check-config").returncode == 0, "the flag does not work")
+        command = re.search("`rusdctl (bootstrap [^`]*)`", message)[1]
+        check(run("sh", "-c", "%s %s" % (ctl, command)).returncode == 0 and serves(node) == 0, "the command does not work")
+        check(serves(node) == 1 and not node.logged("skipped the revisions"), "a restart with the flag is affected")
+
+
+@pytest.mark.parametrize("server, token", [("program", "etcd-cluster"), ("program", "other"), ("etcd", "other")])
+def test_renamed(program, request, tmp_path, server, token):
+    """The data directory follows from --name.  rusd's URLs show in its WAL, or with the same token in its ID."""
+    timers = ["--heartbeat-interval=20", "--election-timeout=200"] if server == "etcd" else []
+    program = os.path.abspath(program)
+    with Node(request.getfixturevalue(server), [*timers, "--initial-cluster-token=" + token], start=False) as old, Node(program, start=False) as other:
+        def outcome(node, *words):
+            argv = [program, *without(without(Node.argv(node), "--data-dir"), "--initial-cluster")[1:9], "--name=new", *words]
+            return subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE)
+
+        def starts(node, *words):
+            return outcome(node, *words, "--check-config").returncode == 0
+        old.data = str(tmp_path / "old.etcd")
+        old.start()
+        old.stop()
+        check(starts(old, *exposed(old)), "a store without keys is a sign")
+        old.start()
+        with contextlib.closing(Client(old.endpoint)) as client:
+            client.put(b"key", b"value")
+        old.stop()
+        if token == "etcd-cluster":
+            shutil.rmtree(old.data + "/member/wal")
+        for ended in outcome(old, *exposed(old), "--check-config"), outcome(old, *exposed(old)):
+            check(ended.returncode == 1 and "but old.etcd is a data directory" in ended.stderr, ended.stderr)
+        check(starts(old), "a member on loopback is refused")
+        check(starts(other, *exposed(other)), "a member with other URLs is refused")
+        check(starts(old, *exposed(old), "--data-dir=named"), "a member with --data-dir is refused")
+        check(starts(old, *exposed(old), "--data-dir=old.etcd", "--take-over-etcd"), "the advice does not work")

@@ -5,6 +5,8 @@ test/cluster/starting.py
 import contextlib
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -167,8 +169,12 @@ def test_silent_member_of_a_known_cluster(options, token, row):
 def test_stalled_founder(options):
     with Pods(options, 3, flags=[], election_ms=TIMERS_MS) as pods, socket.create_server(("127.0.0.1", pods.all[2].peer), backlog=1000):
         pods.launch(*pods.all[:2])
-        pods.all[0].tells("#stalled", "it does not wait at first")
-        wait_until(lambda: pods.poll("put", "k", "v", at=pods.all[:1]).returncode == 0, "the majority serves", 30 + 2 * PATIENCE, every=1)
+        for m in pods.all[:2]:
+            m.tells("#stalled", "it does not wait")
+        for m in pods.all[:2]:
+            assert not m.logged("starting a new cluster")
+            pods.must(*shlex.split(re.search("`rusdctl (bootstrap [^`]*)`", "".join(m.log()))[1]))
+        wait_until(lambda: pods.poll("put", "k", "v", at=pods.all[:1]).returncode == 0, "the majority serves", 2 * PATIENCE, every=1)
 
 
 @pytest.mark.inject

@@ -90,13 +90,13 @@ pick_empty_member(StartFacts *f)
 		f->archive = ARCHIVE_RESTORABLE;
 	f->call = is_auto ? pick(LEADER_INVITES + 1) : LEADER_SILENT;
 	f->has_snapshot = f->call == LEADER_SILENT && pick(2); /* a called member can only join */
-	/* The two local signs are independent of the peers, so two members are enough. */
+	/* The local signs are independent of the peers, so two members are enough. */
 	f->has_data_nearby = f->call == LEADER_SILENT && f->listed < MEMBERS && pick(2);
 	f->expects_etcd = f->call == LEADER_SILENT && f->listed < MEMBERS && pick(2);
+	f->expects_survivor = f->call == LEADER_SILENT && f->listed < MEMBERS && pick(2);
 	f->has_rival = is_auto && pick(2);
 	f->has_round = pick(2);
 	f->is_confirmed = f->has_round && pick(2);
-	f->is_overdue = !is_auto && pick(2);
 	f->count = MEMBERS;
 	f->peers[0].state = PEER_SELF;
 	for (int i = 1; i < f->count; i++)
@@ -161,7 +161,7 @@ check_new_history(const StartFacts *f, StartDecision d)
 {
 	bool has_sign = f->has_unnamed_sign || f->peers[1].sign != SIGN_NONE ||
 					f->peers[2].sign != SIGN_NONE || COUNT(HAS_SIGN, HAS_SIGN) > 0 ||
-					f->has_data_nearby;
+					f->has_data_nearby || f->expects_survivor;
 
 	REQUIRE(f->has_round && !f->is_removed && COUNT(KNOWS, KNOWS) + COUNT(ETCD, ETCD) == 0);
 	REQUIRE(!f->has_snapshot || d.action == START_RESTORE);
@@ -190,7 +190,7 @@ check_new_history(const StartFacts *f, StartDecision d)
 	REQUIRE(!has_sign && f->archive == ARCHIVE_EMPTY && COUNT(HALF_JOINED, KNOWS) == 0);
 	REQUIRE(f->mode == MODE_NEW || COUNT(SELF, EMPTY) == f->listed);
 	REQUIRE(COUNT(REJECTED, REJECTED) == 0 || f->is_confirmed);
-	REQUIRE(COUNT(STALLED, STALLED) == 0 || (f->is_overdue && COUNT(SELF, EMPTY) == 2));
+	REQUIRE(COUNT(STALLED, STALLED) == 0);
 }
 
 static void
@@ -294,6 +294,8 @@ follow_advice(StartFacts *f, StartDecision d)
 		f->has_data_nearby = false;
 	else if (d.reason == REASON_NOTHING_TO_TAKE_OVER)
 		f->expects_etcd = false;
+	else if (d.reason == REASON_NOTHING_TO_FORCE_BEFORE_RESTORE)
+		f->expects_survivor = false;
 	else if (d.reason == REASON_REMOVED)
 		f->is_removed = false;
 	else if (d.reason == REASON_FORBIDDEN)
@@ -323,8 +325,6 @@ check_combination(StartFacts *f)
 	StartDecision d = start_decide(f), before;
 
 	is_reached[d.reason] = true;
-	if (d.reason == REASON_STALLED)
-		REQUIRE(!f->is_overdue || COUNT(SELF, EMPTY) < 2);
 	REQUIRE(d.reason != REASON_REJECTED || !f->is_confirmed);
 	for (int steps = 0; d.action <= START_REFUSE; steps++)
 	{

@@ -294,6 +294,29 @@ a_bootstrap_needs_two_equal_rounds(void **state)
 	assert_int_equal(sight(&seed, seen, 3 * minute), START_BOOTSTRAP);
 }
 
+/* [membership-9] Neither time nor a full backlog ends the wait, only a closed port or an order. */
+static void
+a_frozen_member_holds_back_the_founders(void **state)
+{
+	static DeclaredList list;
+	static Candidate founder = {.list = &list, .report = {.name = "a"}, .facts.mode = MODE_NEW};
+	const uint64_t hour = 3600 * NS_PER_S;
+	char error[DECLARED_ERROR_BYTES];
+	uint64_t now = 0;
+
+	(void) state;
+	assert_true(declared_parse("a=http://a:1,b=http://b:1", &list, error));
+	candidate_begin(&founder, now);
+#define AFTER(probe) sight(&founder, (Sighting){.outcome = PROBE_##probe}, now += hour)
+	assert_int_equal(AFTER(UNREACHABLE), START_BOOTSTRAP);
+	assert_int_equal(AFTER(STALLED), START_BLOCK);
+	assert_int_equal(AFTER(UNREACHABLE), START_BLOCK);
+	assert_int_equal(AFTER(REFUSED), START_BOOTSTRAP);
+	founder.facts.is_ordered = true;
+	assert_int_equal(AFTER(STALLED), START_BOOTSTRAP);
+#undef AFTER
+}
+
 /* [membership-13] */
 static void
 only_its_source_ends_a_sign(void **state)
@@ -500,6 +523,7 @@ main(void)
 		cmocka_unit_test(a_disk_without_a_size_is_not_full),
 		cmocka_unit_test(data_of_another_history_are_kept),
 		cmocka_unit_test(a_bootstrap_needs_two_equal_rounds),
+		cmocka_unit_test(a_frozen_member_holds_back_the_founders),
 		cmocka_unit_test(only_its_source_ends_a_sign),
 		cmocka_unit_test(a_candidate_joins_neither_of_two_histories),
 		cmocka_unit_test(only_a_member_without_a_cluster_awaits_bootstrap),

@@ -11,6 +11,7 @@
 #include "rusd.h"
 
 #include "base/port/resolve.h"
+#include "base/utils/configcheck.h"
 #include "base/utils/log.h"
 #include "base/utils/units.h"
 #include "config_int.h"
@@ -108,6 +109,14 @@ is_exposed(Audience audience, ConfigUrl *url)
 	if (audience == PEERS)
 		return find_exposed(config.listen_peer_urls, false, url);
 	return api_is_exposed(url) || find_exposed(config.listen_metrics_urls, true, url);
+}
+
+bool
+config_is_exposed(void)
+{
+	ConfigUrl url;
+
+	return api_is_exposed(&url) || is_exposed(PEERS, &url);
 }
 
 /* TLS for metrics alone does not count if the keys are served to other hosts. */

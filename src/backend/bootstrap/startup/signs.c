@@ -15,17 +15,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/format/entry.h"
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
 #include "base/port/smallfile.h"
-#include "base/utils/config.h"
+#include "base/utils/configcheck.h"
 #include "base/utils/log.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/signs.h"
 #include "etcdformat/etcddir/etcddir.h"
+#include "etcdformat/ids/ids.h"
 #include "replication/membership/force.h"
-#include "storage/wal/segment.h"
+#include "storage/pagecache/checkpoint.h"
+#include "storage/store/store.h"
+#include "storage/wal/scanner.h"
 
 #define JOINED_BYTES (PATH_MAX + NAME_MAX + 1)
 #define SIGNS_BYTES (START_PEERS_MAX * (CONFIG_URL_SIZE + 8))
@@ -36,6 +40,7 @@ typedef struct NearbySearch
 {
 	const char *path;
 	char *found;
+	bool needs_own_url; /* only a store that had this member's URLs counts */
 } NearbySearch;
 
 static bool
@@ -62,6 +67,80 @@ is_unlocked(void *is_locked, int directory, const char *name)
 	return !*(bool *) is_locked;
 }
 
+static bool
+is_advertised(const char *url, const char *list)
+{
+	ConfigUrl own[CONFIG_URLS_MAX];
+	int count = config_urls(list, own, CONFIG_URLS_MAX);
+
+	for (int i = 0; i < count; i++)
+		if (strcmp(own[i].text, url) == 0)
+			return true;
+	return false;
+}
+
+static bool
+etcd_has_own_url(const EtcdDirectory *etcd)
+{
+	const EtcdMember *member = etcd_members_find(&etcd->members, etcd->member_id);
+
+	for (uint32_t i = 0; member != NULL && i < member->url_count; i++)
+		if (is_advertised(member->urls[i], config.initial_advertise_peer_urls))
+			return true;
+	return false;
+}
+
+/* Returns RUSD_MEMBER_EXISTS for an entry that gives the member *scanner->arg a URL of this one. */
+static Status
+stop_at_own_url(WalScanner *scanner, const WalBatchHeader *, const WalRecordHeader *record)
+{
+	const uint8_t *body = (const uint8_t *) (record + 1) + sizeof(EntryHeader);
+	bool is_own = false;
+	StoreMember member;
+
+	if ((record->kind != ENTRY_MEMBER && record->kind != ENTRY_MEMBER_ATTRIBUTES) ||
+		entry_check(record->kind, (const uint8_t *) (record + 1), record->length) != RUSD_OK ||
+		store_decode_member(body, record->length - sizeof(EntryHeader), &member) != RUSD_OK)
+		return RUSD_OK;
+	for (uint32_t i = 0; i < member.peer_url_count; i++)
+		is_own |= is_advertised(member.peer_urls[i], config.initial_advertise_peer_urls);
+	for (uint32_t i = 0; i < member.client_url_count; i++)
+		is_own |= is_advertised(member.client_urls[i], config.advertise_client_urls);
+	is_own &= member.id == *(const uint64_t *) scanner->arg;
+	store_member_free(&member);
+	return is_own ? RUSD_MEMBER_EXISTS : RUSD_OK;
+}
+
+/*
+ * The sandbox allows no second store to be opened.  The WAL may have lost its first entries, but a
+ * founder's ID follows from its peer URLs.
+ */
+static bool
+rusd_has_own_url(const DirFacts *facts)
+{
+	ConfigUrl own[CONFIG_URLS_MAX];
+	char *urls[CONFIG_URLS_MAX];
+	int count = config_urls(config.initial_advertise_peer_urls, own, CONFIG_URLS_MAX);
+	FileOps *fs = fs_os_open(facts->data->path);
+	ControlRecord control;
+	WalScanner scanner = {.fs = fs, .arg = &control.member_id, .on_entry = stop_at_own_url};
+	bool is_own = false;
+
+	if (fs == NULL)
+		return false;
+	for (int i = 0; i < count; i++)
+		urls[i] = own[i].text;
+	if (count > 0 && control_read(fs, &control) == RUSD_OK)
+	{
+		is_own = wal_scanner_read(&scanner, UINT64_MAX) == RUSD_MEMBER_EXISTS ||
+				 control.member_id ==
+					 member_id_compute(urls, (uint32_t) count, config.initial_cluster_token);
+		wal_scanner_close(&scanner);
+	}
+	fs_os_close(fs);
+	return is_own;
+}
+
 /* Is search->found another, stopped store that was written to, or that cannot be read? */
 static bool
 is_other_data_directory(const NearbySearch *search)
@@ -85,9 +164,12 @@ is_other_data_directory(const NearbySearch *search)
 	if (is_running)
 		return false;
 	if (datadir_classify(search->found, "", &facts) != DIR_ETCD)
-		return datadir_may_have_writes(&facts);
+		return datadir_may_have_writes(&facts) &&
+			   (!search->needs_own_url || rusd_has_own_url(&facts));
 	(void) snprintf(path, sizeof(path), "%s/" MEMBER_FOLDER "/" SNAP_FOLDER, search->found);
-	return !etcddir_read(etcd, path, wal) || etcd->has_writes;
+	if (!etcddir_read(etcd, path, wal))
+		return !search->needs_own_url;
+	return etcd->has_writes && (!search->needs_own_url || etcd_has_own_url(etcd));
 }
 
 static bool
@@ -103,11 +185,25 @@ is_plain_child(void *arg, int directory, const char *name)
 	return true;
 }
 
+/* After a change of --name, the data is in the directory that was derived from the former one. */
+static bool
+is_plain_sibling(void *arg, int, const char *name)
+{
+	NearbySearch *search = arg;
+	const char *suffix = strrchr(name, '.');
+
+	(void) snprintf(search->found, PATH_MAX, "%s", name);
+	if (suffix != NULL && strcmp(suffix, ".etcd") == 0 && is_other_data_directory(search))
+		return false;
+	search->found[0] = '\0';
+	return true;
+}
+
 /* Looks at `ignored`, and at the parent and the children of `path`, which need not exist. */
 static bool
 find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
 {
-	NearbySearch search = {path, found};
+	NearbySearch search = {.path = path, .found = found};
 	char copy[PATH_MAX];
 
 	(void) snprintf(found, PATH_MAX, "%s", ignored);
@@ -127,12 +223,29 @@ find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
 	return found[0] != '\0';
 }
 
+static bool
+find_renamed(char found[PATH_MAX])
+{
+	NearbySearch search = {.path = config.data_dir, .found = found, .needs_own_url = true};
+	size_t length = strlen(config.name);
+
+	if (strncmp(config.data_dir, config.name, length) == 0 &&
+		strcmp(config.data_dir + length, ".etcd") == 0)
+		(void) fs_each(AT_FDCWD, ".", is_plain_sibling, &search);
+	return found[0] != '\0';
+}
+
 void
 signs_gather_local(StartFacts *facts, char nearby[PATH_MAX])
 {
-	facts->has_data_nearby = find_nearby(config.data_dir, config_ignored_data_dir(), nearby);
-	facts->expects_etcd =
-		config.take_over_etcd && !(config.allow_bootstrap && config_is_set("allow-bootstrap"));
+	bool is_allowed = config.allow_bootstrap && config_is_set("allow-bootstrap");
+	/* Test suites on loopback reuse their ports, and some always pass --force-new-cluster. */
+	bool is_exposed = config_is_exposed();
+
+	facts->has_data_nearby = find_nearby(config.data_dir, config_ignored_data_dir(), nearby) ||
+							 (is_exposed && find_renamed(nearby));
+	facts->expects_etcd = config.take_over_etcd && !is_allowed;
+	facts->expects_survivor = config.force_new_cluster && is_exposed && !is_allowed;
 }
 
 bool

@@ -15,8 +15,6 @@
 
 #define SEED_ROUND_NS (NS_PER_S / 4)
 #define OTHER_ROUND_NS (2 * NS_PER_S)
-/* With "new", a stalled member that has never shown data delays a majority for this long. */
-#define STALLED_NS (30 * NS_PER_S)
 /* Founders that remember each other, and exit and restart, must stay long enough to meet. */
 #define MEETING_NS (10 * NS_PER_S)
 
@@ -202,6 +200,9 @@ candidate_take_sighting(Candidate *c, const Sighting *seen, uint64_t now_ns)
 	bool has_released = !is_listed && !c->facts.restores && seen->standing == STANDING_ABSENT &&
 						report->leader_id != 0 && report->token != c->report.token;
 
+	/* Probes fill the backlog of a frozen member, whose kernel then drops further connections. */
+	if (c->facts.mode == MODE_NEW && facts->state == PEER_STALLED && state == PEER_UNREACHABLE)
+		state = PEER_STALLED;
 	c->has_changed |= is_listed && (facts->state != state || facts->id != report->member_id);
 	*facts =
 		(PeerFacts){state, facts->sign, report->member_id, report->last_term, report->last_index};
@@ -256,7 +257,6 @@ candidate_step(Candidate *c, uint64_t now_ns)
 	f->is_confirmed = now_ns >= c->listen_ns && !c->has_changed;
 	if (f->mode == MODE_NEW)
 		f->is_confirmed = now_ns - c->begun_ns >= MEETING_NS;
-	f->is_overdue = now_ns - c->begun_ns >= STALLED_NS;
 	c->round_ns = now_ns + (f->is_seed && !sees_data ? SEED_ROUND_NS : OTHER_ROUND_NS);
 	c->next = 0;
 	c->has_changed = false;

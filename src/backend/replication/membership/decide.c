@@ -62,16 +62,6 @@ sign_among(const StartFacts *f, int first, int end, PeerSign least)
 }
 
 static bool
-majority_is_empty(const StartFacts *f)
-{
-	int count = 0;
-
-	for (int i = 0; i < f->listed; i++)
-		count += f->peers[i].state == PEER_EMPTY || f->peers[i].state == PEER_SELF;
-	return 2 * count > f->listed;
-}
-
-static bool
 log_is_newer(const PeerFacts *a, const PeerFacts *b)
 {
 	return logpos_compare((LogPosition){a->last_term, a->last_index},
@@ -126,6 +116,8 @@ decide_alone(const StartFacts *f)
 		PEER_RULE(sign_among(f, f->listed, f->count, SIGN_SEEN), UNLISTED);
 		return DECISION(REMEMBERED, source);
 	}
+	RULE(f->expects_survivor && f->restores, NOTHING_TO_FORCE_BEFORE_RESTORE);
+	RULE(f->expects_survivor, NOTHING_TO_FORCE);
 	RULE(f->archive == ARCHIVE_UNREAD, READING);
 	RULE(f->archive == ARCHIVE_FAULTY, ARCHIVE_FAULT);
 	RULE(f->archive == ARCHIVE_OWNED, OWNER_ALIVE);
@@ -238,8 +230,7 @@ decide_new(const StartFacts *f)
 	PEER_RULE(listed_in(f, IS(FOREIGN)), REINSTALL);
 	PEER_RULE(listed_in(f, IS(HAS_SIGN)), PEER_SIGN);
 	PEER_RULE(sign_among(f, 0, f->listed, SIGN_SEEN), SOURCE_SILENT);
-	if (!f->is_overdue || !majority_is_empty(f))
-		PEER_RULE(listed_in(f, IS(STALLED)), STALLED);
+	PEER_RULE(listed_in(f, IS(STALLED)), STALLED);
 	if (!f->is_confirmed)
 	{
 		/* A survivor rejects a new machine until DNS has the address for its certificate. */

@@ -19,6 +19,9 @@ extern bool config_is_only_checked(void);
 /* Prints a line "name=value  # source" for each parameter, with secrets hidden. */
 extern void config_print_settings(void);
 
+/* Does a client or peer listener accept connections from other hosts? */
+extern bool config_is_exposed(void);
+
 /* Like config_initial_cluster(), but logs nothing. */
 extern bool config_read_initial_cluster(InitialCluster *cluster, char error[TEXT_ERROR_SIZE]);
 

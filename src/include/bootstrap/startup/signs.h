@@ -9,7 +9,7 @@
 
 #include "replication/membership/candidate.h"
 
-/* Sets the facts that follow from --take-over-etcd and from nearby data directories. */
+/* Sets the facts that follow from flags that expect data, and from nearby data directories. */
 extern void signs_gather_local(StartFacts *facts, char nearby[PATH_MAX]);
 /* For --check-config and a member without data: logs such a sign.  Returns false if it would exit. */
 extern bool signs_check_local(void);

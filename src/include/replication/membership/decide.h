@@ -110,8 +110,9 @@ typedef struct StartFacts
 	bool has_unnamed_sign;    /* its source cannot be probed */
 	bool is_ordered;          /* to bootstrap or to force, and the order has not expired */
 	bool has_snapshot;        /* member/snap/db has outlived the member's data */
-	bool has_data_nearby;     /* in the parent or a child of the data directory */
+	bool has_data_nearby;     /* a stopped store, where a slip in the flags would leave it */
 	bool expects_etcd;        /* --take-over-etcd, without an explicit --allow-bootstrap=true */
+	bool expects_survivor;    /* --force-new-cluster, likewise, if other hosts can connect */
 	bool lacks_store;
 	bool lacks_entries; /* a WAL repair has set them aside, and has not fetched them again */
 	bool
@@ -125,7 +126,7 @@ typedef struct StartFacts
 	bool has_rival;    /* a history other than the leader's is in reach */
 	bool has_round;    /* each peer has been probed */
 	bool is_confirmed; /* two rounds agree, and running members have had time to appear */
-	bool is_overdue;   /* the bounded wait for silent members is over */
+	bool is_overdue;   /* MODE_FORCE: the bounded wait for silent members is over */
 	bool has_majority; /* MODE_FORCE: of voters that run with their data */
 	int own;           /* MODE_FORCE: this member among the peers */
 	int listed;        /* peers after these are only sources of signs */

@@ -13,6 +13,7 @@
 #define CHECK_VOLUME "check that the volume is mounted"
 #define OR_BOOTSTRAP "; to start an empty cluster all the same, run `<bootstrap>` on <seed>"
 #define USE_NEARBY "set --data-dir to that directory, or data-dir in the configuration file if there is one"
+#define FORCES_NOTHING "--force-new-cluster is set, but the data directory has no data"
 #define WAITS_FOR "the takeover from etcd waits for <member>: "
 #define REJOIN_LATER "wait until the others serve, stop it, and run `<set-aside>`"
 #define SET_ASIDE_HERE "stop it, run `<set-aside>`, which keeps its data, and start it again"
@@ -78,8 +79,8 @@ START_REASON(REINSTALL, "reinstall", BLOCK, "A member has data, and another toke
 	HAS_NO_DATA "but <member> has the data of an earlier cluster with another --initial-cluster-token", "correct the token, or run `rusdctl set-aside --data-dir=DATA_DIR` on that member" OR_BOOTSTRAP)
 START_REASON(SOURCE_SILENT, "source-silent", BLOCK, "A member has shown data since this start",
 	"the member at <member> has data and connects to this member, or has shown data before, but does not respond", "start that member, or make it reachable" OR_BOOTSTRAP)
-START_REASON(STALLED, "stalled", BLOCK, "A probe stalls; ends after 30 s if a majority is empty",
-	"the member at <member> accepts connections and may have data, but does not respond", "start the other members")
+START_REASON(STALLED, "stalled", BLOCK, "A probe stalls, or has stalled and the member is unreachable since",
+	"the member at <member> accepts connections and may have data, but does not respond", "make that member respond" OR_BOOTSTRAP)
 START_REASON(REJECTED, "rejected", BLOCK, "A probe over TLS is rejected; ends after 10 s",
 	"the member at <member> may have data, but the connection is rejected (<detail>)", "correct the peer certificates or secret")
 
@@ -97,7 +98,7 @@ START_REASON(REMOVED, "removed", BLOCK, "Only this removed member has data", "th
 	"restore a backup or this member's directory (doc/disaster-recovery.md); to start an empty cluster, " SET_ASIDE_HERE)
 START_REASON(FORBIDDEN, "forbidden", REFUSE, "`--allow-bootstrap=false`, and nothing is to be restored", HAS_NO_DATA "and --allow-bootstrap=false forbids an empty cluster",
 	"check that its volume is mounted; if its cluster still exists, rejoin it; restore a backup only if all members are lost")
-START_REASON(NEARBY, "nearby", REFUSE, "A stopped store that was written to, or cannot be read, is in the parent or a child of the data directory, in `NAME.etcd` if a configuration file has `data-dir`, or in an ignored `--data-dir` if it has none",
+START_REASON(NEARBY, "nearby", REFUSE, "A stopped store that was written to, or cannot be read, is in the parent or a child of the data directory, in `NAME.etcd` if a configuration file has `data-dir`, or in an ignored `--data-dir` if it has none; without `--data-dir`, also in any `*.etcd` with this member's URLs, if other hosts can connect",
 	HAS_NO_DATA "but <detail> is a data directory too", USE_NEARBY OR_BOOTSTRAP)
 START_REASON(NEARBY_BEFORE_RESTORE, "nearby-before-restore", BLOCK, "The same, with `--restore-from-archive`",
 	HAS_NO_DATA "but <detail> is a data directory too, and may be ahead of the archive",
@@ -109,6 +110,10 @@ START_REASON(UNLISTED, "unlisted", REFUSE, "A member that is not listed has show
 	HAS_NO_DATA "but <member>, which is not in --initial-cluster, has connected to it or responded with data", CHECK_VOLUME ", or list all members of that cluster, before any member remove, and rejoin it" OR_BOOTSTRAP)
 START_REASON(REMEMBERED, "remembered", REFUSE, "The source of a stored sign is unknown or silent; if listed, for 10 s",
 	HAS_NO_DATA "but has seen an earlier cluster at a previous start, or in a leader's call, and <member> has not responded as empty since", CHECK_VOLUME ", or start that cluster and rejoin it" OR_BOOTSTRAP)
+START_REASON(NOTHING_TO_FORCE, "nothing-to-force", REFUSE, "`--force-new-cluster` where other hosts can connect, without an explicit `--allow-bootstrap=true`",
+	FORCES_NOTHING, CHECK_VOLUME ", and --data-dir; if the flag is always set, add --allow-bootstrap=true" OR_BOOTSTRAP)
+START_REASON(NOTHING_TO_FORCE_BEFORE_RESTORE, "nothing-to-force-before-restore", BLOCK, "The same, with `--restore-from-archive`",
+	FORCES_NOTHING, CHECK_VOLUME ", and --data-dir; to restore the archive instead, remove the flag or add --allow-bootstrap=true")
 START_REASON(READING, "reading", WAIT, "The archive has not responded yet", "reading --archive-remote or --restore-source", "")
 START_REASON(ARCHIVE_FAULT, "archive-fault", REFUSE, "The archive is unreadable or unsuitable, or a restore has failed; the detail has the advice", "this member has no data", "<detail>")
 START_REASON(OWNER_ALIVE, "owner-alive", BLOCK, "The seed sees another cluster write to the archive", HAS_NO_DATA "but a running cluster is writing to --archive-remote",
@@ -199,6 +204,7 @@ START_REASON(TAKEOVER_ALARM, "takeover-alarm", BLOCK, "The newest member may be 
 #undef CHECK_VOLUME
 #undef OR_BOOTSTRAP
 #undef USE_NEARBY
+#undef FORCES_NOTHING
 #undef WAITS_FOR
 #undef REJOIN_LATER
 #undef SET_ASIDE_HERE

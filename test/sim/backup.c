@@ -85,7 +85,8 @@ backup_restore(Member *member)
 	char message[256] = "";
 	Founding founding;
 	BoltFile file;
-	RestorePlan plan = {.file = &file, .segment_bytes = SIM_SEGMENT_BYTES};
+	/* One backup in four is restored as with --bump-revision=0, on all members alike. */
+	RestorePlan plan = {.file = &file, .segment_bytes = SIM_SEGMENT_BYTES, .skips = backup->index % 4 != 0};
 	ControlRecord control;
 	Status status;
 
@@ -106,7 +107,7 @@ backup_restore(Member *member)
 	}
 	if (backup->restored == NULL)
 		backup->restored =
-			history_restore(backup->source, backup->index, (uint32_t) control.root.applied_index);
+			history_restore(backup->source, backup->index, (uint32_t) control.root.applied_index, plan.skips);
 	member->history = backup->restored;
 	member->volume.has_begun = true;
 	/* A second restore of the same backup amounts to a rollback. */

@@ -188,7 +188,7 @@ replay(History *history, const History *from, uint64_t count)
 	if (from->source != NULL)
 	{
 		replay(history, from->source, from->source_index);
-		model_restore(&history->model, history->world->first_members);
+		model_restore(&history->model, history->world->first_members, from->skips);
 		index += from->first_entries;
 	}
 	history->first_entries = from->first_entries;
@@ -209,6 +209,7 @@ history_fork(const History *parent, uint64_t count)
 
 	history->source = parent->source;
 	history->source_index = parent->source_index;
+	history->skips = parent->skips;
 	replay(history, parent, count);
 	for (uint64_t index = 1; index <= count; index++)
 	{
@@ -219,13 +220,14 @@ history_fork(const History *parent, uint64_t count)
 }
 
 History *
-history_restore(const History *source, uint64_t source_index, uint32_t count)
+history_restore(const History *source, uint64_t source_index, uint32_t count, bool skips)
 {
 	History *history = history_create(source->world);
 	const Model *model = &history->model;
 
 	replay(history, source, source_index);
-	model_restore(&history->model, history->world->first_members);
+	model_restore(&history->model, history->world->first_members, skips);
+	history->skips = skips;
 	history->source = source;
 	history->source_index = source_index;
 	history->first_entries = count;

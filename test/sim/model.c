@@ -34,6 +34,7 @@ model_reset(Model *model, uint32_t voters)
 	model->revision = 1;
 	model->compacted = -1;
 	model->acknowledged = 1;
+	model->skip_above = 0;
 	model->configuration_index = 0;
 	model->first_size = model->declared_size = 0;
 	memset(model->leases, 0, sizeof(model->leases));
@@ -41,8 +42,10 @@ model_reset(Model *model, uint32_t voters)
 }
 
 void
-model_restore(Model *model, uint32_t voters)
+model_restore(Model *model, uint32_t voters, bool skips)
 {
+	if (skips)
+		model->skip_above = model->revision;
 	reset_members(model, voters);
 	model->configuration_index = voters;
 	for (uint32_t i = 0; i < SIM_LEASES; i++)
@@ -425,13 +428,20 @@ model_draw_lease(History *history)
 
 /* ---- entries ---- */
 
-/* Only a forcing skips here, because a simulated restore keeps its revision. */
+/* Successive leaders may each propose a restore's skip.  The first one counts. */
 static void
-skip(Model *model, const EntrySkip *entry)
+skip(History *history, const EntrySkip *entry)
 {
-	Check(entry->reason == SKIP_FORCED);
-	model->revision =
-		entry->revision > model->revision ? entry->revision : model->revision + 1000000000;
+	Model *model = &history->model;
+	int64_t from = model->revision;
+
+	if (entry->reason == SKIP_RESTORED && model->skip_above == 0)
+		return;
+	model->revision = entry->revision > from ? entry->revision : from + 1000000000;
+	if (entry->reason != SKIP_RESTORED)
+		return;
+	model->skip_above = 0;
+	tell(history, SIM_SKIPPED, (uint64_t) from, (uint64_t) model->revision);
 }
 
 void
@@ -474,11 +484,14 @@ model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *p
 			 ((const EntryHistory *) (const void *) body)->action == HISTORY_FORK)
 		model->first_size = 0;
 	else if (entry->kind == ENTRY_SKIP)
-		skip(model, (const EntrySkip *) (const void *) body);
+		skip(history, (const EntrySkip *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_GRANT)
 		grant_lease(history, index, (const EntryLeaseGrant *) (const void *) body);
 	else if (entry->kind == ENTRY_LEASE_REVOKE)
 		revoke_lease(history, entry, (const EntryLeaseRevoke *) (const void *) body);
+	if (entry->changed && model->skip_above != 0)
+		sim_violation(history->world, NULL, "a restored cluster skips before any write",
+					  "entry %" PRIu64 " issues revision %" PRId64, index, model->revision);
 	entry->configuration = model->configuration_index;
 	entry->revision = model->revision;
 	entry->compacted = model->compacted;

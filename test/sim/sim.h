@@ -262,6 +262,7 @@ typedef struct Model
 	int64_t revision;
 	int64_t compacted;
 	int64_t acknowledged; /* the highest revision that any answer has told */
+	int64_t skip_above;   /* the revision of a restore that has yet to skip, or 0 */
 	uint64_t configuration_index;
 	uint32_t first_size;              /* the declared size of a new cluster, until it is reached */
 	uint32_t declared_size;           /* of the list in force */
@@ -284,7 +285,7 @@ extern uint32_t model_count_members(const History *history, ModelMember what);
 
 extern void model_reset(Model *model, uint32_t voters);
 /* Keeps what a backup holds, for a new cluster of so many voters. */
-extern void model_restore(Model *model, uint32_t voters);
+extern void model_restore(Model *model, uint32_t voters, bool skips);
 /* Applies a committed entry and fills what it must have given. */
 extern void model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *payload,
 						uint32_t length);
@@ -310,6 +311,7 @@ struct History
 	/* If it began with a restore, the backup holds `source` up to `source_index`. */
 	const History *source;
 	uint64_t source_index;
+	bool skips;        /* that restore has asked for a revision skip */
 	bool is_replaying; /* the model catches up: no events, no new members, no lease timing */
 	LogCheck check;
 	Model model;
@@ -321,7 +323,7 @@ extern void history_destroy(History *history);
 /* A new history that shares the first `count` entries of its parent. */
 extern History *history_fork(const History *parent, uint64_t count);
 /* The history of a cluster that was restored from a backup; its Raft log begins after `count`. */
-extern History *history_restore(const History *source, uint64_t source_index, uint32_t count);
+extern History *history_restore(const History *source, uint64_t source_index, uint32_t count, bool skips);
 /* Are the entries up to `index` the same in both? */
 extern bool history_agrees(const History *a, const History *b, uint64_t index);
 /* The member has committed this entry.  It may move to another history. */

@@ -817,6 +817,16 @@ files_without_a_prefix_belong_to_the_log_that_continues_them(void **state)
 }
 
 static void
+files_without_a_prefix_are_no_wal_for_another_cluster(void **state)
+{
+	(void) state;
+	add_part(CLUSTER + 1, 1, 10, 0);
+	use_prefix(0xa, (Lineage){.count = 0});
+	add_part(CLUSTER + 2, 1, 10, 0);
+	assert_non_null(strstr(choose(15, newest), "no history belongs to the backup's cluster"));
+}
+
+static void
 a_part_of_a_later_level_is_not_corrupt(void **state)
 {
 	PartBytes part = part_make(CLUSTER, 11, 20);
@@ -867,6 +877,7 @@ main(void)
 		TEST(a_second_directory_with_only_a_backup_is_no_rival),
 		TEST(all_prefixes_of_a_history_are_one_wal),
 		TEST(files_without_a_prefix_belong_to_the_log_that_continues_them),
+		TEST(files_without_a_prefix_are_no_wal_for_another_cluster),
 		TEST(a_part_of_a_later_level_is_not_corrupt),
 	};
 

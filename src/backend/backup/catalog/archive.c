@@ -231,11 +231,17 @@ archive_find_end(Storage *storage, const char *directory, const ArchivedFiles *l
 						end->index);
 }
 
+static bool
+is_flat(const Catalog *catalog)
+{
+	return !catalog->has_own_token || (catalog->has_files && !storage_is_remote(catalog->storage));
+}
+
 static Status
 use_given_backup(Archive *archive)
 {
 	Status status = read_position(archive, archive->file);
-	uint64_t cluster_id = *archive->history != '\0' ? archive_read_end(archive) : 0;
+	uint64_t cluster_id = is_flat(archive->catalog) ? 0 : archive_read_end(archive);
 
 	if (status == RUSD_OK && cluster_id != 0 && cluster_id != archive->cluster_id)
 		return RUSD_END;
@@ -282,12 +288,6 @@ check_refusal(Archive *archive)
 }
 
 /* ---- all histories ---- */
-
-static bool
-is_flat(const Catalog *catalog)
-{
-	return !catalog->has_own_token || (catalog->has_files && !storage_is_remote(catalog->storage));
-}
 
 static void
 note_replaced(Archive *archive, const CatalogHistory *history, uint64_t last_index)
@@ -602,6 +602,12 @@ open_current_history(Archive *archive)
 	}
 	if (status == RUSD_OK && !catalog->is_incomplete)
 		status = open_history_or_ancestor(archive, current, &source);
+	/* A choice may have given up the history of the given backup. */
+	if (status == RUSD_END && archive->file != NULL)
+		status = open_history_or_ancestor(
+			archive,
+			catalog_find(catalog, backup_meta_number(archive->file, SCHEMA_META_HISTORY, 0)),
+			&source);
 	if (status == RUSD_OK && names_revision && source != NULL)
 		status = check_revision(archive, current, source);
 	for (uint32_t i = 0; i < catalog->history_count; i++)

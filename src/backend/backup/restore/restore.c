@@ -876,6 +876,8 @@ restore_save_lineage(const RestorePlan *plan, FileOps *fs)
 	{
 		if (plan->archive != NULL && plan->archive->listed.last_index > source.up_to.index)
 			source.up_to = (LogPosition){.index = plan->archive->listed.last_index};
+		if (plan->archive != NULL && archive_has_target(plan->archive))
+			source.revision = plan->archive->revision;
 		lineage_add(&lineage, source);
 	}
 	return lineage.count == 0 || lineage_file_save(fs, lineage) ? RUSD_OK : RUSD_IO;

@@ -296,6 +296,28 @@ a_slow_copy_is_not_discarded(void **state)
 	assert_true(schedule_is_pending(&archiver.schedule));
 }
 
+/* A member that has just joined has copied no part that would show the gap. */
+static void
+a_deleted_first_part_is_replaced(void **state)
+{
+	(void) state;
+	for (uint64_t first = 11; first <= 12; first++)
+	{
+		Archiver archiver = {
+			.settings = {.kind = &archive_kinds[ARCHIVE_BY_COMMAND], .keep_bytes = UINT64_MAX},
+			.facts = {OF_A_MEMBER, .free_bytes = -1,
+					  .queue = {.oldest = "backup",
+								.backup = "backup",
+								.has_backup = true,
+								.backup_index = 10,
+								.part_count = 1,
+								.parts = {{.first_index = first, .last_index = 20}}}}};
+
+		assert_int_equal(lanes_next(&archiver).kind, ACTION_START);
+		assert_int_equal(schedule_is_pending(&archiver.schedule), first == 12);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, pair_set_up, pair_tear_down)
 
 int
@@ -305,7 +327,7 @@ main(void)
 		TEST(parts_hold_what_is_committed),  TEST(no_entry_is_lost_by_a_crash),
 		TEST(what_was_copied_is_removed),    TEST(a_stop_ends_the_part),
 		TEST(a_copy_that_hangs_is_given_up), TEST(small_parts_are_coalesced),
-		TEST(a_slow_copy_is_not_discarded),
+		TEST(a_slow_copy_is_not_discarded),  TEST(a_deleted_first_part_is_replaced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

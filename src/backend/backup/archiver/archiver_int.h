@@ -184,6 +184,8 @@ typedef enum SendResult
 
 /* After this many consecutive failures to read a listed file, it counts as lost. */
 #define UNREADABLE_AFTER_FAILURES 3
+/* rclone omits a file whose lookup has failed, so it must stay away for this many checks. */
+#define OMITTED_CHECKS 6
 
 typedef struct LogPoint
 {

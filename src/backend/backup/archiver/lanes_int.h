@@ -65,6 +65,7 @@ typedef struct Archiver
 	uint32_t slow_check_s; /* three times the longest duration, less 1 s for each later check */
 	uint64_t outdated_ns;  /* when a backup was copied that no check has seen, or 0 */
 	uint32_t gap_checks;   /* consecutive ones that found a gap */
+	uint64_t gap_reach;    /* the entry before it */
 	uint64_t repair_at_ns;
 	uint64_t repair_pause_ns;
 	uint64_t heartbeat_at_ns;

@@ -8,8 +8,6 @@
 
 #include "destination_int.h"
 
-/* rclone omits a file whose lookup has failed, so a part must stay away for this many checks. */
-#define FAILURES_MAX 6
 /* Exceeds any part, and overflows no range request. */
 #define READ_BYTES_MAX (UINT64_C(1) << 32)
 
@@ -78,10 +76,10 @@ scrub_read(Destination *place, Scrub *scrub, ScrubBatch *batch)
 		scrub->next = batch->last;
 		scrub->suspect_index = Max(scrub->suspect_index, batch->last.last_index);
 		scrub->failures = is_read && (batch->bytes > 0 || !storage_is_remote(&place->storage))
-							  ? FAILURES_MAX
+							  ? OMITTED_CHECKS
 							  : failures + 1;
 	}
-	if (failures < FAILURES_MAX && scrub->failures >= FAILURES_MAX)
+	if (failures < OMITTED_CHECKS && scrub->failures >= OMITTED_CHECKS)
 		log_error("an archived WAL part is corrupt or unreadable: only a later backup will restore",
 				  LOG_TEXT("file", archived_name(&scrub->next, (char[PART_NAME_BYTES]){0})));
 }
@@ -107,7 +105,7 @@ scrub_parts(Destination *place, const ArchivedFiles *listed, uint64_t base)
 			*scrub = (Scrub){.rounds = scrub->rounds + 1};
 	}
 	place->view->doubts += scrub->failures > 0;
-	if (scrub->failures < FAILURES_MAX || scrub->next.last_index <= base)
+	if (scrub->failures < OMITTED_CHECKS || scrub->next.last_index <= base)
 		return UINT64_MAX;
 	return Max(base, scrub->next.first_index - 1);
 }

@@ -86,7 +86,8 @@ backup_restore(Member *member)
 	Founding founding;
 	BoltFile file;
 	/* One backup in four is restored as with --bump-revision=0, on all members alike. */
-	RestorePlan plan = {.file = &file, .segment_bytes = SIM_SEGMENT_BYTES, .skips = backup->index % 4 != 0};
+	RestorePlan plan = {
+		.file = &file, .segment_bytes = SIM_SEGMENT_BYTES, .skips = backup->index % 4 != 0};
 	ControlRecord control;
 	Status status;
 
@@ -106,8 +107,8 @@ backup_restore(Member *member)
 		return;
 	}
 	if (backup->restored == NULL)
-		backup->restored =
-			history_restore(backup->source, backup->index, (uint32_t) control.root.applied_index, plan.skips);
+		backup->restored = history_restore(backup->source, backup->index,
+										   (uint32_t) control.root.applied_index, plan.skips);
 	member->history = backup->restored;
 	member->volume.has_begun = true;
 	/* A second restore of the same backup amounts to a rollback. */

@@ -82,6 +82,8 @@ EXEMPTION(parts_without_backup, "parts without a backup make a restore ask for a
 		  [IN_ARCHIVE] = 0.05)
 EXEMPTION(seed_record_missing, "a restore asks for a choice, because the seed's record is missing",
 		  [IN_ARCHIVE] = 0.05)
+EXEMPTION(unproven_backup, "a starting member replaces a backup that no part covers, as after a rollback",
+		  [IN_ARCHIVE] = 2)
 EXEMPTION(unknown_tail, "no part shows that a replaced history ends without writes",
 		  [IN_ARCHIVE] = 20)
 EXEMPTION(drill_is_recent, "the cluster has not completed a check since a drill began",

@@ -323,7 +323,8 @@ extern void history_destroy(History *history);
 /* A new history that shares the first `count` entries of its parent. */
 extern History *history_fork(const History *parent, uint64_t count);
 /* The history of a cluster that was restored from a backup; its Raft log begins after `count`. */
-extern History *history_restore(const History *source, uint64_t source_index, uint32_t count, bool skips);
+extern History *history_restore(const History *source, uint64_t source_index, uint32_t count,
+								bool skips);
 /* Are the entries up to `index` the same in both? */
 extern bool history_agrees(const History *a, const History *b, uint64_t index);
 /* The member has committed this entry.  It may move to another history. */

@@ -142,6 +142,22 @@ objects_remove(Objects *objects, Object *object)
 	*object = objects->items[--objects->count];
 }
 
+void
+objects_damage(Object *object)
+{
+	size_t length = object->content.length;
+	uint8_t *data = memcpy(seed_allocate(length), object->content.data, length);
+	uint64_t kind = below(4);
+
+	if (kind < 2 || length == 0)
+		length = kind == 0 || length == 0 ? 0 : below(length);
+	else
+		data[below(kind == 2 ? Min(sizeof(PartHeader), length) : length)] ^= 0x10;
+	object->content = (Bytes){data, length};
+	object->is_damaged = true;
+	note_change(&world.bucket, object, "damages");
+}
+
 static int
 compare_paths(const void *left, const void *right)
 {
@@ -267,6 +283,24 @@ memory_list(Storage *storage, const char *directory, StorageVisitor *visit, void
 }
 
 static bool
+memory_list_all(Storage *storage, StorageVisitor *visit, void *arg)
+{
+	const Objects *objects = objects_at(storage->path);
+	bool good = request(storage, 0);
+
+	for (const Object *object = objects->items; object < objects->items + objects->count && good;
+		 object++)
+	{
+		char name[sizeof(object->directory) + sizeof(object->name)],
+			*end = stpcpy(name, object->directory);
+
+		strcpy(stpcpy(end, end > name ? "/" : ""), object->name);
+		good = visit(arg, &(StorageEntry){name, object->content.length, object->stored_ns});
+	}
+	return good && responds(storage);
+}
+
+static bool
 memory_get(Storage *storage, const char *directory, const char *names, uint64_t offset,
 		   uint64_t bytes, StorageSink *sink, void *arg)
 {
@@ -359,10 +393,31 @@ memory_remove(Storage *storage, const char *directory, const char *names)
 	return good;
 }
 
+bool
+objects_run_command(const Objects *staging, const Job *job)
+{
+	Storage storage = objects_storage(&world.bucket);
+	const Object *staged = objects_find(staging, "", job->name);
+	Object file;
+
+	if (staged == NULL)
+		return false;
+	file = *staged;
+	file.history_id = job->history_id;
+	Check(strlen(job->prefix) + strlen(job->name) < sizeof(file.name));
+	strcpy(stpcpy(file.name, job->prefix), job->name);
+	if (!request(&storage, file.weight))
+		return false;
+	if (objects_find(&world.bucket, "", file.name) == NULL)
+		objects_put(&world.bucket, "", file);
+	return responds(&storage);
+}
+
 Storage
 objects_storage(Objects *objects)
 {
 	static const StorageOps ops = {.list = memory_list,
+								   .list_all = memory_list_all,
 								   .get = memory_get,
 								   .put = memory_put,
 								   .put_stream = memory_put_stream,

@@ -70,12 +70,13 @@ file_backup(const Cluster *cluster, uint64_t index)
 					 .weight = 16 * MIB,
 					 .last_index = index,
 					 .state = entry->state};
-	uint8_t numbers[3][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
+	uint8_t numbers[4][SCHEMA_NUMBER_BYTES], revision[SCHEMA_REVISION_MAX], bucket[512];
 	size_t length =
 		schema_put_revision(revision, &(SchemaRevision){.main = (uint64_t) entry->revision});
 	const TestPair pairs[] = {{SCHEMA_META_INDEX, (const char *) numbers[0], 8, false},
 							  {SCHEMA_META_FINISHED, (const char *) revision, length, false},
 							  {SCHEMA_META_CLUSTER, (const char *) numbers[1], 8, false},
+							  {SCHEMA_META_HISTORY, (const char *) numbers[3], 8, false},
 							  {SCHEMA_META_TERM, (const char *) numbers[2], 8, false},
 							  {META_WRITES, (const char *) &entry->state, sizeof(Writes), false}};
 	TestPair meta = {schema_bucket_names[SCHEMA_META], (const char *) bucket, 0, true};
@@ -84,6 +85,7 @@ file_backup(const Cluster *cluster, uint64_t index)
 	schema_put_number(numbers[0], index);
 	schema_put_number(numbers[1], cluster->id);
 	schema_put_number(numbers[2], term_untagged(entry->term));
+	schema_put_number(numbers[3], cluster->history.id);
 	meta.value_length = file_small_bucket(bucket, pairs, lengthof(pairs));
 	for (uint64_t page = 0; page < 2; page++)
 		file_put_meta(file, page, page, 2);
@@ -137,9 +139,22 @@ apply_entry(void *arg, const WalRecordHeader *record)
 	return RUSD_OK;
 }
 
+/* As restore_save_lineage(), for files without a prefix. */
+static Replaced
+unnamed_source(Archive *archive)
+{
+	Replaced source = {.history_id = backup_meta_number(archive->file, SCHEMA_META_HISTORY, 0),
+					   .up_to = {archive->term, archive->index},
+					   .revision = archive_has_target(archive) ? archive->revision : 0};
+
+	if (archive->listed.last_index > archive->index)
+		source.up_to = (LogPosition){.index = archive->listed.last_index};
+	return source;
+}
+
 Restored
 files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
-			  const History *promise)
+			  const History *promise, const Object *snapshot)
 {
 	Replay replay = {.archive = {.catalog = catalog,
 								 .target = target,
@@ -150,8 +165,11 @@ files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
 	Archive *archive = &replay.archive;
 	CatalogHistory source = {.id = 0};
 	Restored restored;
+	BoltFile given;
 	Bytes writes;
 
+	if (snapshot != NULL)
+		Check(bolt_open_bytes(archive->file = &given, snapshot->content) == RUSD_OK);
 	restored = (Restored){.status = archive_open(archive)};
 	if (restored.status == RUSD_OK)
 	{
@@ -162,8 +180,13 @@ files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
 		archive->revision = (int64_t) schema_newest_revision(archive->file);
 		restored.status = archive_replay(archive, apply_entry, &replay);
 	}
-	(void) catalog_parse_history(archive->history, &source);
+	/* Only the first history has files without a prefix. */
+	if (!catalog_parse_history(archive->history, &source) && world.has_command &&
+		!catalog_parse_prefix(archive->history, &source, &(Replaced){0}))
+		source.id = 1;
 	restored.lineage = archive_lineage(archive);
+	if (restored.status == RUSD_OK && restored.lineage.count == 0)
+		lineage_add(&restored.lineage, unnamed_source(archive));
 	restored.history_id = source.id;
 	restored.state = replay.state;
 	restored.revision = archive->revision;
@@ -174,5 +197,21 @@ files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
 			restored.own_id = catalog->histories[i].id;
 	memcpy(restored.message, archive->message, sizeof(restored.message));
 	archive_close(archive);
+	return restored;
+}
+
+Restored
+files_restore_from(Objects *objects, const char *token, RestoreTarget target,
+				   ArchivePurpose purpose, const Object *snapshot)
+{
+	Storage storage = objects_storage(objects);
+	Restored restored = {.status = RUSD_INVALID, .message = "the archive has several tokens"};
+	Catalog catalog;
+
+	/* The files of a command name no token. */
+	Check(catalog_read(&catalog, &storage, world.has_command ? NULL : token));
+	if (token != NULL || !catalog.has_other_token || lineage_adopt_token(&catalog))
+		restored = files_restore(&catalog, target, purpose, NULL, snapshot);
+	catalog_free(&catalog);
 	return restored;
 }

@@ -13,6 +13,8 @@
 #include "world.h"
 
 #define START_NS (1000 * NS_PER_S)
+/* A range of this size must take every step of the operator. */
+#define ALL_STEPS_SEEDS 500
 
 World world;
 static bool is_tracing;
@@ -132,12 +134,14 @@ run_seed(uint64_t seed)
 	world.bucket = objects_copy(&world.bucket);
 	world.elsewhere = objects_copy(&world.bucket);
 	world.bucket_bytes = UINT64_MAX;
-	world.settings = (ArchiveSettings){.kind = &archive_kinds[ARCHIVE_TO_REMOTE],
-									   .storage = objects_storage(&world.bucket),
+	world.has_command = seed % 5 == 0;
+	world.settings = (ArchiveSettings){
+		.kind = &archive_kinds[world.has_command ? ARCHIVE_BY_COMMAND : ARCHIVE_TO_REMOTE],
+		.storage = objects_storage(&world.bucket),
 
-									   .quota_bytes = QUOTA_BYTES,
-									   .reserve_bytes = 32 * MIB,
-									   .deposed_ns = 10 * NS_PER_S};
+		.quota_bytes = QUOTA_BYTES,
+		.reserve_bytes = 32 * MIB,
+		.deposed_ns = 10 * NS_PER_S};
 	world.settings.timeout_ns = (percent(50) ? 2 : 5) * NS_PER_S;
 	world.settings.interval_ns = percent(60) ? (30 + below(90)) * NS_PER_S : 0;
 	world.settings.keep = (uint32_t) below(3);
@@ -145,7 +149,7 @@ run_seed(uint64_t seed)
 	world.resolution_ns = (percent(25) ? 60 : 1) * NS_PER_S;
 	world.copy_random.state = ~seed;
 	world.volume_bytes = (percent(50) ? 400 : 10240) * MIB;
-	world.write_percent = (uint32_t) below(percent(30) ? 100 : 15);
+	world.write_percent = (uint32_t) below(world.has_command ? 30 : percent(30) ? 100 : 15);
 	world.heavy_percent = percent(40) ? 80 : 0;
 	for (Site *site = world.sites; site < world.sites + SITES; site++)
 	{
@@ -188,6 +192,8 @@ main(int argc, char **argv)
 	for (uint64_t i = 0; i < seeds && (only_rule == NULL || failures == 0); i++)
 		run_seed(first + i);
 	failures += exemptions_report(&exemptions, IN_ARCHIVE, seeds);
+	if (seeds >= ALL_STEPS_SEEDS && only_rule == NULL)
+		failures += operator_report();
 	printf("1..1\n%s 1 - %" PRIu64 " seeds from %" PRIu64 ", %" PRIu64 " failed\n",
 		   failures == 0 ? "ok" : "not ok", seeds, first, failures);
 	return failures != 0;

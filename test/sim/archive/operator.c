@@ -102,7 +102,7 @@ run_seed(Task *task)
 		{
 			check_no_owner(site, watch.since_ns);
 			read_ns = catalog.read_ns;
-			built = files_restore(&catalog, site->target, PURPOSE_UNATTENDED, NULL);
+			built = files_restore(&catalog, site->target, PURPOSE_UNATTENDED, NULL, NULL);
 			if (!task->is_killed && uploads == world.uploads)
 				oracle_check_target(site->token, site->target, &built);
 			built.revision = BUMP + Max(Max(built.revision, built.highest_revision),
@@ -121,13 +121,8 @@ run_seed(Task *task)
 static Restored
 restore_now(const char *token, RestoreTarget target, ArchivePurpose purpose)
 {
-	Storage storage = objects_storage(&world.bucket);
-	Restored restored;
-	Catalog catalog;
+	Restored restored = files_restore_from(&world.bucket, token, target, purpose, NULL);
 
-	Check(catalog_read(&catalog, &storage, token));
-	restored = files_restore(&catalog, target, purpose, NULL);
-	catalog_free(&catalog);
 	oracle_check_target(token, target, &restored);
 	check_copy(token, target, purpose, &restored);
 	return restored;
@@ -151,9 +146,10 @@ draw_target(void)
 /* clang-format off */
 #define STEPS(X) \
 	X(CRASH) X(STOP) X(STOP_ALL) X(RESTART_ALL) X(WEATHER) X(OUTAGE) \
-	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_FILE) X(FORCE) X(CLONE) \
-	X(MOVE) X(MISTAKE) X(SETTINGS) X(FILL_BUCKET) X(DELETE_STAGED) X(COPY_BUCKET) \
-	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(REVERT_BUCKET) X(START) X(RECOVER)
+	X(BOOTSTRAP) X(RESTORE) X(RESTORE_BY_HAND) X(RESTORE_WITH_FILE) X(RESTORE_FILE) X(FORCE) X(CLONE) \
+	X(REPLACE) X(UPGRADE) X(MOVE) X(MISTAKE) X(SETTINGS) X(FILL_BUCKET) X(DELETE_STAGED) X(COPY_BUCKET) \
+	X(CHOOSE) X(TOKEN) X(TARGET) X(REVERT_VOLUMES) X(LOSE) X(DAMAGE) X(REVERT_BUCKET) \
+	X(START) X(RECOVER)
 /* clang-format on */
 #define AS_SYMBOL(name) STEP_##name,
 #define AS_TEXT(name) #name,
@@ -163,7 +159,16 @@ typedef enum Step
 	STEPS(AS_SYMBOL) STEP_COUNT
 } Step;
 
+#define BIT(step) (1u << STEP_##step)
+/* A command cannot read its destination, and no server restores that. */
+#define BUCKET_ONLY                                                                                \
+	(BIT(OUTAGE) | BIT(RESTORE) | BIT(MOVE) | BIT(MISTAKE) | BIT(FILL_BUCKET) | BIT(TOKEN) |       \
+	 BIT(REVERT_VOLUMES) | BIT(LOSE) | BIT(DAMAGE) | BIT(REVERT_BUCKET))
+#define COMMAND_ONLY (BIT(RESTORE_WITH_FILE) | BIT(UPGRADE))
+
+static const char *const step_names[] = {STEPS(AS_TEXT)};
 static uint32_t enabled_steps;
+static uint32_t taken_steps[2]; /* by any seed, without and with a command */
 
 static bool
 is_enabled(Step step)
@@ -180,6 +185,49 @@ set_weather(Weather weather)
 }
 
 static void
+note_loss(void)
+{
+	world.has_lost = true;
+	world.lost_ns = world.now_ns;
+}
+
+static bool
+follows_all_backups(const Object *part)
+{
+	for (const Object *file = world.bucket.items; file < world.bucket.items + world.bucket.count;
+		 file++)
+		if (file->weight != 0 && file->first_index == 0 && file->last_index >= part->last_index &&
+			strcmp(file->directory, part->directory) == 0)
+			return false;
+	return true;
+}
+
+/* Mostly a part that a restore needs, and that has many newer ones.  A round may follow. */
+static void
+damage_part(const Site *site)
+{
+	uint32_t write_percent = world.write_percent, candidates = 0;
+	bool takes_any = percent(20);
+	Object *chosen = NULL;
+
+	world.write_percent = 50;
+	world_run(below(20) * world.settings.timeout_ns / NS_PER_S);
+	world.write_percent = percent(50) ? 0 : 3;
+	for (Object *file = world.bucket.items; file < world.bucket.items + world.bucket.count; file++)
+		if (file->first_index != 0 && (takes_any || follows_all_backups(file)) &&
+			below(++candidates) == 0)
+			chosen = file;
+	if (chosen != NULL)
+	{
+		objects_damage(chosen);
+		note_loss();
+		if (site->leader != NULL && percent(50))
+			world_run((check_round_ns(site->leader) + check_period_ns()) / NS_PER_S);
+	}
+	world.write_percent = write_percent;
+}
+
+static void
 lose_objects(void)
 {
 	Object chosen = world.bucket.items[below(world.bucket.count)];
@@ -193,7 +241,7 @@ lose_objects(void)
 							(extent == 1 || strcmp(object->name, chosen.name) == 0)))
 			objects_remove(&world.bucket, object);
 	}
-	world.has_lost = true;
+	note_loss();
 }
 
 /* The first call for a history copies its volumes, and the second returns to the copies. */
@@ -241,6 +289,11 @@ replace_site(Step step, Site *site)
 	site->target = last_target = is_enabled(STEP_TARGET) && percent(40) ? draw_target() : latest;
 	if (step == STEP_RESTORE)
 		task_start(&site->seed, run_seed);
+	else if (step == STEP_RESTORE_WITH_FILE)
+	{
+		if ((from = command_restore_snapshot(site->target)).status == RUSD_OK)
+			install(site, &from, world.now_ns, percent(70) ? 1 : SITE_MEMBERS);
+	}
 	else if (step != STEP_RESTORE_BY_HAND)
 		site_found(site, percent(60) ? 1 : SITE_MEMBERS, &from);
 	else if ((from = restore_now(source, site->target, PURPOSE_MANUAL)).status == RUSD_OK)
@@ -335,6 +388,22 @@ delete_staged(Objects *staging)
 			objects_remove(staging, &staging->items[i - 1]);
 }
 
+/* All members in turn, or only this one, once the first has stored the record. */
+static void
+replace_members(Site *site, Member *member)
+{
+	for (uint32_t i = 0, count = percent(50) ? site->cluster.size : 1; i < count; i++)
+	{
+		Member *replaced = count > 1 ? &site->members[i] : member;
+
+		if (site->leader == NULL || replaced->mistake != MISTAKE_NONE ||
+			!world.histories[site->cluster.history.id].is_recorded)
+			return;
+		member_replace(replaced);
+		world_run(below(12));
+	}
+}
+
 static void
 step_on_member(Step step, Site *site, Member *member)
 {
@@ -342,12 +411,19 @@ step_on_member(Step step, Site *site, Member *member)
 
 	if (percent(30))
 		snapshot_file = save_snapshot(site, member);
+	if (world.has_command && percent(40))
+		command_save_snapshot(member);
 	if (step == STEP_CRASH)
 		member_crash(member);
 	else if (step == STEP_STOP)
 		member_stop(member);
 	else if (step == STEP_STOP_ALL || step == STEP_RESTART_ALL || step == STEP_TOKEN)
 		each_member(site, step == STEP_STOP_ALL ? member_stop : member_crash);
+	else if (step == STEP_REPLACE)
+		replace_members(site, member);
+	else if (step == STEP_UPGRADE)
+		for (uint32_t i = 0; i < SITE_MEMBERS; i++)
+			site->members[i].is_old = false;
 	else if (step == STEP_MOVE)
 		move_site(site, member);
 	else if (step == STEP_MISTAKE)
@@ -374,12 +450,12 @@ step_on_member(Step step, Site *site, Member *member)
 static void
 take_step(Step step)
 {
-	static const char *const names[] = {STEPS(AS_TEXT)};
-	Site *site = &world.sites[percent(50) ? 0 : below(SITES)];
+	Site *site = &world.sites[percent(world.has_command ? 85 : 50) ? 0 : below(SITES)];
 	Object some = world.bucket.count > 0 ? world.bucket.items[below(world.bucket.count)]
 										 : (Object){.weight = 0};
 
-	trace("---- %s s%td", names[step], site - world.sites);
+	trace("---- %s s%td", step_names[step], site - world.sites);
+	taken_steps[world.has_command] |= 1u << step;
 	if (step == STEP_WEATHER || step == STEP_RECOVER)
 		set_weather(step == STEP_WEATHER ? (Weather) below(WEATHER_COUNT) : BUCKET_GOOD);
 	else if (step == STEP_OUTAGE && site->cluster.id == 0)
@@ -407,8 +483,12 @@ take_step(Step step)
 		objects_renew_times(&world.bucket, &world.random);
 		world.needs_check = true;
 	}
+	else if (step == STEP_CHOOSE && strchr(some.name, '_') != NULL)
+		(void) choose(catalog_name_history(1, COMMAND_TOKEN, some.history_id).name);
 	else if (step == STEP_CHOOSE && some.directory[0] != '\0')
 		(void) choose(some.directory);
+	else if (step == STEP_DAMAGE)
+		damage_part(site);
 	else if (step == STEP_LOSE && world.bucket.count > 0)
 		lose_objects();
 	else if (step == STEP_REVERT_BUCKET && bucket_copy.count == 0)
@@ -416,7 +496,7 @@ take_step(Step step)
 	else if (step == STEP_REVERT_BUCKET)
 	{
 		world.bucket = objects_copy(&bucket_copy);
-		world.has_lost = true;
+		note_loss();
 	}
 	else if (site->cluster.id != 0)
 		step_on_member(step, site, &site->members[below(site->cluster.size)]);
@@ -491,12 +571,19 @@ make_space(Site *site)
 		world.bucket_bytes = UINT64_MAX;
 }
 
+/* Two checks notice a rival, and a round of them any loss. */
+static uint64_t
+notice_ns(const Site *site)
+{
+	return check_period_ns() + (world.has_lost && site->leader != NULL
+									? check_round_ns(site->leader)
+									: check_period_ns());
+}
+
 /* The only running site is protected by itself, or after the one choice that its messages name. */
 static void
 end_with_survivor(Site *site)
 {
-	/* Two checks notice a rival, and six any loss. */
-	uint64_t notice_s = (world.has_lost ? 7 : 2) * (12 * world.settings.timeout_ns / NS_PER_S + 3);
 	uint64_t end_ns = world.now_ns + SETTLE_S * NS_PER_S, troubled_ns = world.now_ns;
 	bool has_chosen = false, has_written = false;
 	Restored restored;
@@ -506,7 +593,7 @@ end_with_survivor(Site *site)
 	/* A superseded member gives its advice only once. */
 	if (site->leader != NULL)
 		site->advice[0] = '\0';
-	while (world.now_ns < troubled_ns + notice_s * NS_PER_S && !world.has_failed)
+	while (world.now_ns < troubled_ns + notice_ns(site) && !world.has_failed)
 	{
 		each_member(site, member_start);
 		world_run(5);
@@ -526,6 +613,45 @@ end_with_survivor(Site *site)
 	if (restored.status != RUSD_OK ||
 		memcmp(&restored.state, &site->cluster.log[site->cluster.last_index].state,
 			   sizeof(Writes)) != 0)
+		violation("ok means restorable", "site %td gets history %" PRIx64 ": %s",
+				  site - world.sites, restored.history_id, restored.message);
+}
+
+static bool
+has_copied_all(const Site *site)
+{
+	for (const Member *member = site->members; member < site->members + site->cluster.size;
+		 member++)
+		if (member->archiver.facts.queue.files > 0 || member->archiver.facts.prefix_lacks_backup ||
+			member->status.is_behind || member->status.is_failing ||
+			member->volume.next_index <= site->cluster.last_index)
+			return false;
+	return true;
+}
+
+/* No member notices a rival here, so the restore asks for the choice. */
+static void
+end_with_command(Site *site)
+{
+	uint64_t end_ns = world.now_ns + SETTLE_S * NS_PER_S, id = site->cluster.history.id;
+	bool has_written = false;
+	Restored restored;
+
+	while ((!has_written || !has_copied_all(site)) && !world.has_failed)
+	{
+		each_member(site, member_start);
+		if (site->leader != NULL && !has_written)
+			site_write(site);
+		has_written |= site->leader != NULL;
+		world_run(5);
+		if (world.now_ns > end_ns)
+			violation("every wait ends", "site %td stays unprotected", site - world.sites);
+	}
+	restored = restore_now(site->token, latest, PURPOSE_MANUAL);
+	if (restored.question != ASKS_NOTHING &&
+		choose(catalog_name_history(1, COMMAND_TOKEN, id).name))
+		restored = restore_now(site->token, latest, PURPOSE_MANUAL);
+	if (restored.status != RUSD_OK || !writes_cover(restored.state, world.histories[id].latest))
 		violation("ok means restorable", "site %td gets history %" PRIx64 ": %s",
 				  site - world.sites, restored.history_id, restored.message);
 }
@@ -595,7 +721,14 @@ operator_play(void)
 											: step == STEP_WEATHER      ? 70
 																		: 40)
 						 << step;
+	enabled_steps &= ~(world.has_command ? BUCKET_ONLY : COMMAND_ONLY);
+	/* A scheduled backup would hide the damage. */
+	if (is_enabled(STEP_DAMAGE) && percent(60))
+		world.settings.interval_ns = 0;
+	command_begin();
 	replace_site(STEP_BOOTSTRAP, &world.sites[0]);
+	for (uint32_t i = 0; i < SITE_MEMBERS; i++)
+		world.sites[0].members[i].is_old = is_enabled(STEP_UPGRADE);
 	for (uint64_t left = 4 + below(16); left > 0 && !world.has_failed; left--)
 	{
 		Step step;
@@ -616,8 +749,24 @@ operator_play(void)
 		if (site != survivor || site->cluster.id == 0)
 			site_destroy(site);
 	if (survivor->cluster.id != 0)
-		end_with_survivor(survivor);
+		(world.has_command ? end_with_command : end_with_survivor)(survivor);
 	else
 		end_without_data(survivor->token);
 	site_destroy(survivor);
+}
+
+uint32_t
+operator_report(void)
+{
+	uint32_t untaken = ~((taken_steps[0] | COMMAND_ONLY) & (taken_steps[1] | BUCKET_ONLY)),
+			 count = 0;
+
+	for (Step step = STEP_CRASH; step < STEP_COUNT; step++)
+	{
+		if ((untaken >> step & 1) == 0)
+			continue;
+		printf("# the step %s is NEVER TAKEN with some kind of archive\n", step_names[step]);
+		count++;
+	}
+	return count;
 }

@@ -190,7 +190,12 @@ scan_queue(Member *member)
 	Objects *staging = &member->volume.staging;
 	ArchiveQueue *queue = &member->archiver.facts.queue;
 
-	*queue = (ArchiveQueue){.files = staging->count, .next_index = member->volume.next_index};
+	*queue = (ArchiveQueue){.files = staging->count,
+							.next_index = member->volume.next_index,
+							.done_index = member->volume.done_index};
+	/* Only the files show a command's member where its parts end. */
+	if (world.has_command)
+		queue->next_index = queue->done_index + (queue->done_index != 0);
 	qsort(staging->items, staging->count, sizeof(Object), compare_names);
 	for (const Object *object = staging->items; object < staging->items + staging->count; object++)
 	{
@@ -199,6 +204,8 @@ scan_queue(Member *member)
 		Check(archived_parse(&(StorageEntry){object->name, object->weight, 0}, &file));
 		memcpy(queue->oldest, staging->items[0].name, sizeof(queue->oldest));
 		queue->bytes += file.bytes;
+		if (!file.is_backup)
+			queue->next_index = Max(queue->next_index, file.last_index + 1);
 		queue->part_bytes += file.is_backup ? 0 : file.bytes;
 		if (file.is_backup)
 			queue->has_backup =
@@ -206,6 +213,22 @@ scan_queue(Member *member)
 		else if (queue->part_count < BATCH_PARTS_MAX)
 			queue->parts[queue->part_count++] = file;
 	}
+}
+
+static void
+read_prefix(Member *member)
+{
+	const RootHistory *history = &member->site->cluster.history;
+	ArchiveFacts *facts = &member->archiver.facts;
+	char prefix[CATALOG_NAME_BYTES];
+
+	lineage_note_parent(&member->archiver.view.lineage, history->id, history->parent);
+	catalog_make_prefix(prefix, history->id, history->parent, &member->archiver.view.lineage);
+	if (strcmp(prefix, facts->prefix) == 0)
+		return;
+	memcpy(facts->prefix, prefix, sizeof(prefix));
+	member->prefix_index = facts->queue.done_index;
+	facts->prefix_lacks_backup = strcmp(prefix, member->volume.claimed_prefix) != 0;
 }
 
 static void
@@ -222,6 +245,8 @@ read_facts(Member *member)
 	facts->is_stopping = member->stop_ns != 0;
 	facts->free_bytes = Max(free_bytes(member), 0);
 	facts->disk_is_full = free_bytes(member) <= 0;
+	if (world.has_command && !member->is_old)
+		read_prefix(member);
 }
 
 /* ---- actions ---- */
@@ -267,14 +292,22 @@ make_part(Member *member)
 static void
 dequeue(Member *member, const char *name)
 {
-	objects_remove(&member->volume.staging, objects_find(&member->volume.staging, "", name));
+	Object *file = objects_find(&member->volume.staging, "", name);
+
+	if (file != NULL && file->first_index != 0)
+		member->volume.done_index = Max(member->volume.done_index, file->last_index);
+	objects_remove(&member->volume.staging, file);
 	scan_queue(member);
 }
 
 static void
 run_job(Task *task)
 {
-	task->result = destination_run(&task->place, &task->job);
+	if (!world.has_command)
+		task->result = destination_run(&task->place, &task->job);
+	else
+		task->result = objects_run_command(&task->member->volume.staging, &task->job) ? SEND_DONE
+																					  : SEND_FAILED;
 }
 
 static void
@@ -291,9 +324,24 @@ start_job(Member *member, Lane lane)
 		!archiver->view.chain.has_backup && !member->backup_has_failed &&
 		!archiver->fails[SEND_BACKUP])
 		violation("parts wait for the first backup", "%s", task->job.name);
+	if (task->job.kind == SEND_CHECK)
+		member->saw_whole = is_whole(member);
 	task->place = lanes_describe(&member->archiver, lane, &task->view);
 	task->place.was_claimed = member->volume.claimed == history->id;
 	task_start(task, run_job);
+}
+
+static void
+claim_prefix(Member *member, const Job *job)
+{
+	ArchiveFacts *facts = &member->archiver.facts;
+
+	if (job->kind != SEND_BACKUP || strcmp(job->prefix, facts->prefix) != 0 ||
+		job->files[0].last_index < member->prefix_index)
+		return;
+	world.histories[job->history_id].is_recorded |= member == member->site->members;
+	memcpy(member->volume.claimed_prefix, job->prefix, sizeof(job->prefix));
+	facts->prefix_lacks_backup = false;
 }
 
 static void
@@ -302,11 +350,16 @@ collect_jobs(Member *member)
 	for (Lane lane = LANE_MAIN; lane < LANE_COUNT; lane++)
 	{
 		const Task *task = &member->tasks[lane];
+		bool was_pending = schedule_is_pending(&member->archiver.schedule);
 		char name[PART_NAME_BYTES];
 
 		if (!lanes_await_result(&member->archiver, lane) || task->is_alive)
 			continue;
 		lanes_finish(&member->archiver, lane, task->result, &task->view);
+		if (!was_pending && schedule_is_pending(&member->archiver.schedule))
+			check_repair(member);
+		if (task->result == SEND_DONE)
+			claim_prefix(member, &task->job);
 		if (task->result == SEND_FAILED || task->result == SEND_FOREIGN)
 			scan_queue(member);
 		for (uint32_t i = 0; i < task->job.file_count && task->result == SEND_DONE; i++)
@@ -404,15 +457,17 @@ member_start(Member *member)
 		member->mistake == MISTAKE_TOKEN ? tokens[site->token == tokens[0]] : site->token;
 	if (member->mistake == MISTAKE_PATH)
 		archiver->settings.storage = objects_storage(&world.elsewhere);
-	if (member->mistake == MISTAKE_NO_ARCHIVE)
+	if (member->mistake == MISTAKE_NO_ARCHIVE || world.has_command)
 		archiver->hold = ARCHIVE_HOLD_NONE;
 	if (member->mistake == MISTAKE_NO_ARCHIVE || member->mistake == MISTAKE_PATH)
 		member->located_ns = 0;
 	world.may_need_choice |= site->cluster.history.id != world.history_count;
 	archiver->settings.read_position = read_position;
+	scan_queue(member);
+	member->volume.next_index = Max(archiver->facts.queue.next_index, member->volume.first_index);
 	member->is_up = true;
 	member->backup_has_failed = false;
-	member->started_ns = member->wake_ns = world.now_ns;
+	member->started_ns = member->wake_ns = member->ok_ns = world.now_ns;
 	member->idle_ns = world.histories[site->cluster.history.id].active_ns;
 	member->archived_at_start = archived_writes(site->cluster.history.id, archiver->settings.token);
 	member->status = (ArchiveStatus){.restores = false};
@@ -421,7 +476,7 @@ member_start(Member *member)
 	{
 		member->volume.last_index = site->cluster.last_index;
 		member->volume.tail = 0;
-		member->volume.next_index = site->cluster.last_index + 1;
+		member->volume.next_index = member->volume.first_index = site->cluster.last_index + 1;
 		schedule_request(&archiver->schedule);
 		member->volume.backup_ns = archiver->schedule.durable_ns;
 	}
@@ -456,12 +511,26 @@ member_crash(Member *member)
 }
 
 void
+member_replace(Member *member)
+{
+	uint64_t index = member->site->cluster.last_index;
+
+	member_crash(member);
+	/* It gets a Raft snapshot, or the whole Raft log. */
+	member->volume = (Volume){.last_index = index,
+							  .first_index = percent(70) ? index + 1 : 0,
+							  .staging = objects_copy(&(Objects){.count = 0})};
+	member_start(member);
+}
+
+void
 site_destroy(Site *site)
 {
 	for (uint32_t i = 0; i < SITE_MEMBERS; i++)
 	{
 		member_crash(&site->members[i]);
 		site->members[i].mistake = MISTAKE_NONE;
+		site->members[i].is_old = false;
 	}
 	task_kill(&site->seed);
 	site->cluster = (Cluster){.id = 0};
@@ -476,6 +545,7 @@ begin_history(Site *site, uint64_t parent, uint64_t parent_index)
 	Check(++world.history_count < HISTORIES_MAX);
 	site->cluster.history.id = world.history_count;
 	world.histories[world.history_count] = (History){.parent = parent,
+													 .cluster_id = site->cluster.id,
 													 .origin = last->state,
 													 .latest = last->state,
 													 .origin_revision = last->revision};

@@ -76,9 +76,11 @@ typedef struct Object
 	char name[CATALOG_NAME_BYTES];
 	Bytes content;
 	uint64_t weight;
+	uint64_t history_id;  /* of the member whose command has copied it */
 	uint64_t first_index; /* of a part */
 	uint64_t last_index;
 	uint64_t stored_ns;
+	bool is_damaged;
 	Writes state; /* after its last entry */
 } Object;
 
@@ -125,9 +127,11 @@ typedef struct Volume
 	uint64_t last_index; /* committed */
 	uint64_t tail;       /* further entries, of a leader that has crashed */
 	Objects staging;
-	uint64_t next_index;
+	uint64_t first_index; /* in its WAL, after a Raft snapshot */
+	uint64_t next_index, done_index;
 	uint64_t backup_ns;
 	uint64_t claimed;
+	char claimed_prefix[CATALOG_NAME_BYTES]; /* under which its command has copied a backup */
 	bool has_sent_part;
 	Lineage lineage;
 } Volume;
@@ -149,6 +153,11 @@ struct Member
 	bool is_up;
 	bool backup_has_failed; /* the last one did not fit */
 	bool is_overdue;        /* see parts_coalesce() */
+	bool is_old;            /* its command gets names without a prefix, as before level 21 */
+	uint64_t prefix_index;  /* see archiver.c */
+	uint64_t ok_ns;         /* since when it has had no condition, and a responding bucket */
+	uint64_t proven_index;  /* its last archived entry that was restored after a loss */
+	bool saw_whole;         /* the archive had no gap when its last check began */
 	uint64_t started_ns, stop_ns, wake_ns;
 	uint64_t located_ns; /* since when it may use its directory, or 0 */
 	uint64_t idle_ns;    /* History.active_ns at its start */
@@ -185,7 +194,7 @@ struct Site
 /* What the checks know about a history. */
 typedef struct History
 {
-	uint64_t parent;
+	uint64_t parent, cluster_id;
 	Writes origin, latest;
 	int64_t origin_revision;
 	uint64_t further_index; /* of the last entry that an archiver has asked for */
@@ -239,6 +248,7 @@ typedef struct World
 	uint64_t now_ns;
 	bool has_failed;
 	ArchiveSettings settings;
+	bool has_command; /* --archive-command, and not --archive-remote */
 	uint64_t volume_bytes;
 	uint32_t write_percent, heavy_percent, writes;
 
@@ -254,7 +264,8 @@ typedef struct World
 	SimRandom copy_random;  /* for checks, which must not change the run */
 	Weather weather;
 	uint64_t weather_ns;
-	bool has_lost; /* objects, which members may not have noticed */
+	bool has_lost;    /* or damaged objects, which members may not have noticed */
+	uint64_t lost_ns; /* when it last has */
 	bool needs_check;
 
 	Site sites[SITES];
@@ -279,6 +290,12 @@ percent(unsigned chance)
 	return sim_percent(&world.random, chance);
 }
 
+static inline uint64_t
+check_period_ns(void)
+{
+	return 12 * world.settings.timeout_ns + 3 * NS_PER_S;
+}
+
 /* main.c */
 extern void trace(const char *format, ...) printf_like(1, 2);
 extern void violation(const char *rule, const char *format, ...) printf_like(2, 3);
@@ -297,15 +314,22 @@ extern Objects objects_copy(const Objects *objects);
 extern Object *objects_find(const Objects *objects, const char *directory, const char *name);
 extern void objects_put(Objects *objects, const char *directory, Object object);
 extern void objects_remove(Objects *objects, Object *object);
+/* Empties or truncates it, or changes a byte. */
+extern void objects_damage(Object *object);
+/* The manual's --archive-command, which keeps a file that exists. */
+extern bool objects_run_command(const Objects *staging, const Job *job);
 /* As after a copy in some order, or the return of one directory from other storage. */
 extern void objects_renew_times(Objects *objects, SimRandom *random);
 
 /* files.c */
 extern Object file_part(const Cluster *cluster, uint64_t first, uint64_t last);
 extern Object file_backup(const Cluster *cluster, uint64_t index);
-/* If `promise` is set, the replay must pass through that state. */
+/* If `promise` is set, the replay must pass through that state.  `snapshot` may be NULL too. */
 extern Restored files_restore(Catalog *catalog, RestoreTarget target, ArchivePurpose purpose,
-							  const History *promise);
+							  const History *promise, const Object *snapshot);
+/* Outside a task.  Without a token, it finds one as rusdctl does. */
+extern Restored files_restore_from(Objects *objects, const char *token, RestoreTarget target,
+								   ArchivePurpose purpose, const Object *snapshot);
 
 /* site.c */
 extern void site_found(Site *site, uint32_t size, const Restored *from);
@@ -315,11 +339,16 @@ extern void site_write(Site *site);
 extern void member_start(Member *member);
 extern void member_stop(Member *member);
 extern void member_crash(Member *member);
+/* An empty member takes its place.  The site has a leader. */
+extern void member_replace(Member *member);
 extern void world_run(uint64_t seconds);
 
 /* checks.c */
 extern bool has_token(const char *directory, const char *token);
 extern uint64_t directory_history(const char *directory);
+extern uint64_t object_history(const Object *object);
+/* The last entry up to which intact parts follow `index` in a history, or else in a directory. */
+extern uint64_t parts_reach(uint64_t history_id, const char *directory, uint64_t index);
 /* 0 and NULL stand for any history and token. */
 extern bool has_files(uint64_t history_id, const char *token);
 extern bool has_backup(uint64_t history_id, const char *token);
@@ -330,11 +359,24 @@ extern Writes backed_up_writes(const char *directory);
 extern bool has_promise(const char *token);
 extern bool descends_from(uint64_t id, uint64_t ancestor);
 extern void check_member(Member *member, ArchiveHold previous);
+/* Do a backup and intact parts reach all that has left the member's queue? */
+extern bool is_whole(const Member *member);
+/* The result of a check has made the member ask for a backup. */
+extern void check_repair(const Member *member);
+extern uint64_t check_round_ns(const Member *member);
 extern void check_election(const Site *site);
 extern void check_no_owner(const Site *site, uint64_t watched_ns);
 extern void check_copy(const char *token, RestoreTarget target, ArchivePurpose purpose,
 					   const Restored *original);
 extern void check_bucket(void);
+
+/* command.c */
+extern void command_begin(void);
+/* Later checks restore it together with the archive. */
+extern void command_save_snapshot(const Member *member);
+/* Restores the last one together with the archive. */
+extern Restored command_restore_snapshot(RestoreTarget target);
+extern void command_check(void);
 
 /* oracle.c */
 extern void oracle_note_upload(const Object *object);
@@ -350,5 +392,7 @@ extern void oracle_check_bump(const char *token, const Restored *restored);
 
 /* operator.c */
 extern void operator_play(void);
+/* Prints the steps that no seed has taken, and returns their number. */
+extern uint32_t operator_report(void);
 
 #endif /* ARCHIVE_WORLD_H */

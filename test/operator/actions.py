@@ -18,6 +18,7 @@ import signal
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
@@ -33,9 +34,10 @@ from world import ARCHIVE_TIMEOUT_S, EXIT_USAGE, TARGET_FLAGS, Follower, Mark, W
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
 SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
-MACHINE_ARGUMENTS = {"declare": 0, "move": 2, "update": 2}      # how many words name a machine, if not one
+MACHINE_ARGUMENTS = {"declare": 0, "move": 2, "copy-token": 2, "update": 2}      # how many words name a machine, if not one
 SHORT_INTERVAL_S, SHORT_KEEP = 4, 3         # a backup schedule that a run outlasts
 CLOCK_OFFSETS_S = {"ahead": 3 * 86400, "behind": -3 * 86400}
+AGED_PARTS = 10                             # more than the newest ones, which each check reads
 BUSY_STARTING = "all members are empty|reading --archive-remote|looking for the members"
 
 
@@ -49,7 +51,7 @@ class Operator:
         verb, *words = step.split()
         world.note(step)
         invariants.observe(world)
-        if re.search("archive|audit|outlast|lifecycle|schedule", step) and "archive" not in world.setup:
+        if re.search("archive|audit|outlast|lifecycle|schedule|damage|^age", step) and "archive" not in world.setup:
             return
         if verb in ("stage", "key") and not world.bucket:
             return
@@ -322,6 +324,9 @@ class Operator:
     def relist(self, machine: Machine, names: str) -> None:
         self._set_list(machine, self.world.listed(names.split(",")))
 
+    def copy_token(self, machine: Machine, member: Machine) -> None:
+        machine.settings["initial-cluster-token"] = member.settings["initial-cluster-token"]
+
     def _set_list(self, machine: Machine, members: str) -> None:
         if machine.members_file and members != machine.settings["initial-cluster"]:
             self.world.forget_signs(machine)
@@ -412,6 +417,9 @@ class Operator:
         done = self._ask_cluster("snapshot", "save", directory + "/saved.db")
         if done and done.returncode == 0:
             self.world.snapshot = directory + "/saved.db"
+            self.world.snapshot_source = None
+            if len({m.history() for m in self.world.running()}) == 1:
+                self.world.snapshot_source = next(((m.history(), self.world.archive_of(m)) for m in self.world.serving()[:1] if m.archived_revision()), None)
 
     def save_stopped(self, machine: Machine, printed: Printed) -> bool:
         path = os.path.join(self.world.new_path("snapshot"), "saved.db")
@@ -419,7 +427,7 @@ class Operator:
         self.stop(machine)
         if self._paste(printed.filled(NEW_FILE=path), machine).returncode != 0:
             return False
-        self.world.snapshot = path
+        self.world.snapshot, self.world.snapshot_source = path, None
         return True
 
     def undelete(self) -> None:
@@ -438,15 +446,17 @@ class Operator:
 
     def restore(self, machine: Machine, source: str, token: str, names: str, option: str = "", printed: Printed | None = None) -> None:
         world, settings = self.world, machine.settings
-        origin = [world.snapshot] if source != "archive" else world.bucket.flags if world.bucket else ["--archive", settings["archive-dir"]]
+        origin = [world.snapshot] * (source != "archive")
+        if source != "snapshot":
+            origin += world.bucket.flags if world.bucket else ["--archive", world.destination or settings["archive-dir"]]
         if None in origin or machine.is_etcd:
             return
         cluster = {"initial-cluster": world.listed(names.split(",")), "initial-cluster-token": "restored-" + token}
         done = self._on_directory(machine, printed, "snapshot", "restore", *origin, "--name", settings["name"], "--initial-advertise-peer-urls",
                                   machine.url, *("--%s=%s" % pair for pair in cluster.items()), *["--" + option] * bool(option))
         if done.returncode == 0:
-            # The servers' token names the cluster in a bucket, so there it stays constant.
-            settings.update({"initial-cluster": cluster["initial-cluster"]} if world.bucket else cluster)
+            # The servers' token names the cluster in a bucket, so an automatic restore needs it constant.
+            settings.update({"initial-cluster": cluster["initial-cluster"]} if world.bucket and "new-tokens" not in world.setup else cluster)
             machine.volume.may_fork = world.has_overridden = True
             if "Nothing restored" not in done.stdout:
                 # Members that are restored one by one may find their cluster serving already.
@@ -457,7 +467,7 @@ class Operator:
     # ---- archives ----
 
     def archive(self, machine: Machine, name: str) -> None:
-        if not self.world.bucket:
+        if "archive-dir" in machine.settings:
             machine.settings["archive-dir"] = self.world.archive(name)
 
     def unmount_archive(self) -> None:
@@ -465,7 +475,7 @@ class Operator:
             self.world.bucket.offline.touch()
             self.world.superseded.clear()
             return
-        path = self.world.production[0].settings["archive-dir"]
+        path = self.world.destination or self.world.production[0].settings["archive-dir"]
         if not os.path.exists(path + "-unmounted") and os.path.exists(path):
             os.rename(path, path + "-unmounted")
             self.world.forget_archived()
@@ -473,7 +483,7 @@ class Operator:
     def remount_archive(self) -> None:
         world = self.world
         if not world.bucket:
-            for path in {machine.settings["archive-dir"] for machine in world.production}:
+            for path in {world.destination or machine.settings["archive-dir"] for machine in world.production}:
                 with contextlib.suppress(FileNotFoundError):
                     os.rename(path + "-unmounted", path)
                     world.note_archive_change()
@@ -496,24 +506,49 @@ class Operator:
         """Does not wait for the archive, so it meets claims that are being made."""
         archives.check_claims(self.world)
 
-    def lifecycle(self, rule: str) -> None:
-        """Deletes files as a bucket's lifecycle rule or a cleanup job would."""
+    @contextlib.contextmanager
+    def _breaking_archive(self) -> Iterator[dict[str, Path]]:
+        """Yields its files by their names."""
         world, archive = self.world, self.world.archive_of(self.world.production[0])
         invariants.check_survival(world, "although the operator has not deleted it")
         with world.idle_archive():
-            files = world.bucket.files() if world.bucket else {name: Path(archive, name) for name in files_in(archive)}
-            backups, parts = (sorted(name for name in files if name.endswith(suffix)) for suffix in (".db", ".part"))
-            data, before = sorted(backups + parts), writes_in(archive)
-            for name in {"all": files, "backups": backups, "parts": parts, "oldest": data[:len(data) // 2], "one-part": parts[-2:-1]}[rule]:
-                world.note("    deleting " + name)
-                files[name].unlink(missing_ok=True)
-                if "/" in name:
-                    with contextlib.suppress(OSError):      # a bucket has no empty directories
-                        files[name].parent.rmdir()
+            before = writes_in(archive)
+            yield world.bucket.files() if world.bucket else {name: Path(archive, name) for name in files_in(archive)}
         world.forget_archived()
         world.restorable.pop(archive, None)
         world.has_broken_archive = True
         invariants.give_up_last_copies(world, before)
+
+    def lifecycle(self, rule: str) -> None:
+        """Deletes files as a bucket's lifecycle rule or a cleanup job would."""
+        with self._breaking_archive() as files:
+            backups, parts = (sorted(name for name in files if name.endswith(suffix)) for suffix in (".db", ".part"))
+            data = sorted(backups + parts)
+            for name in {"all": files, "backups": backups, "parts": parts, "oldest": data[:len(data) // 2], "one-part": parts[-2:-1]}[rule]:
+                self.world.note("    deleting " + name)
+                files[name].unlink(missing_ok=True)
+                if "/" in name:
+                    with contextlib.suppress(OSError):      # a bucket has no empty directories
+                        files[name].parent.rmdir()
+
+    def age(self) -> None:
+        """Writes until the archive has many more files."""
+        world = self.world
+        for machine in world.serving()[:1]:
+            wanted = len(files_in(world.archive_of(machine))) + AGED_PARTS
+            world.watch(lambda m=machine, wanted=wanted: not m.put(b"age", b"") or len(files_in(world.archive_of(m))) >= wanted,
+                        3 * AGED_PARTS * ARCHIVE_TIMEOUT_S, archives.POLL_SECONDS)
+
+    def damage(self, kind: str) -> None:
+        """The oldest part that a restore needs is "emptied" or "truncated", or gets a wrong byte in its "header" or "body"."""
+        with self._breaking_archive() as files:
+            backup = max((name for name in files if name.endswith(".db")), default="~")
+            for name in sorted(name for name in files if name.endswith(".part") and name[:-len(".part") - 33] + name[-21:-5] > backup[:-3])[:1]:
+                self.world.note("    damaging " + name)
+                content = bytearray(files[name].read_bytes())
+                if kind in ("header", "body"):
+                    content[50 if kind == "header" else -9] ^= 1
+                files[name].write_bytes(content[:{"emptied": 0, "truncated": len(content) - 8}.get(kind)])
 
     def key(self, machine: Machine, key: str) -> None:
         """It takes effect at once."""

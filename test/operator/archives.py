@@ -22,6 +22,7 @@ from world import ARCHIVE_TIMEOUT_S, World
 
 POLL_SECONDS = 0.5
 SEVERAL_CURRENT = "several histories are current"
+REPAIR_MESSAGE = "the archive lacks a backup or WAL parts: taking a backup"
 # From "What counts as archived" in doc/reference/backup.md.
 BUCKET_CHECK_TIMEOUTS = 12
 BUCKET_NOTICE_CHECKS, DIRECTORY_NOTICE_CHECKS = 5, 2
@@ -50,7 +51,7 @@ def notice_seconds(world: World) -> float:
 
 def copy_archive(world: World, archive: str) -> str:
     """A copy is consistent if no file has come or gone meanwhile."""
-    copy = os.path.join(world.scratch, "copy")
+    copy, world.proven = os.path.join(world.scratch, "copy"), None
     with world.idle_archive():
         while True:
             shutil.rmtree(copy, ignore_errors=True)
@@ -104,7 +105,14 @@ def difference(world: World, claim: Claim) -> str | None:
 
 def faults(world: World, copy: str, key: str, claims: list[Claim], *target: str) -> list[str | None]:
     """Returns what is wrong with each claim."""
-    if failure := restore(world, copy, key, *target):
+    failure = restore(world, copy, key, *target)
+    # No member can see a rival of a command's history, so the restore is the first to ask for a choice.
+    if failure and world.destination and SEVERAL_CURRENT in failure:
+        for choice in commands_in(failure, "snapshot choose"):
+            if choice.text.endswith(claims[0].history.partition("/")[2]) and world.run_shell(choice.text).returncode == 0:
+                failure = restore(world, copy, key, *target)
+                break
+    if failure:
         return [failure] * len(claims)
     world.proof.launch()
     try:
@@ -126,6 +134,8 @@ def claim_of(machine: Machine) -> Claim | None:
 def note_proof(world: World, claim: Claim) -> None:
     """Records what members that start later can find in the bucket."""
     world.note("    revision %d of %s restores" % (claim.revision, claim.machine.name))
+    world.proven = claim.machine, claim.revision
+    world.whole_since.setdefault(claim.machine, (len(claim.machine.log()), world.changed_at))
     if not world.bucket or claim.machine.key != "right":
         return
     world.in_bucket = {int(key[2:]) for key in claim.keys if key.startswith(b"w/")}
@@ -157,16 +167,26 @@ def is_cut_off(world: World, copy: str, claim: Claim) -> bool:
     return world.bucket.offline.exists() or world.bucket.is_encrypted and not faults(world, copy, previous, [claim])[0]
 
 
+def check_no_repair(world: World) -> None:
+    """Once the claim of a process has restored, only an outside change can make a gap for it."""
+    for machine, (line, changed_at) in list(world.whole_since.items()):
+        if line < machine.first_line or changed_at != world.changed_at or world.has_broken_archive:
+            del world.whole_since[machine]
+        elif any(REPAIR_MESSAGE in text for text in machine.log()[line:]):
+            raise Violation("needless-repair", "%s takes a backup to repair an archive that nothing has damaged" % machine.name)
+
+
 def check_claims(world: World) -> list[Machine]:
     """Returns the members whose claim restores.  After an outside change, it waits until a false claim is withdrawn or has come true."""
-    def source(machine: Machine) -> tuple[str, str]:
-        return world.archive_of(machine), machine.key
+    def source(machine: Machine) -> tuple[str, str, str | None]:
+        return world.archive_of(machine), machine.key, world.destination and machine.history()
 
+    check_no_repair(world)
     proven: list[Machine] = []
     has_rival = False
     pending = [m for m in [*world.running(), world.staging] if m.is_running and m.program == world.server]
     while pending:
-        group = [machine for machine in pending if source(machine) == source(pending[0])]
+        group = pending[:1] + [machine for machine in pending[1:] if source(machine) == source(pending[0])]
         pending = [machine for machine in pending if machine not in group]
         archive = world.archive_of(group[0])
         claims = [claim for claim in map(claim_of, group) if claim]
@@ -234,7 +254,7 @@ def check_retention(world: World, archive: str, revision: int | None = None) -> 
                 raise Violation("bad-advice", "%s fails: %s" % (choice.text, done.stdout))
         return not failure or bool(choices)
 
-    if world.has_short_window:
+    if world.has_short_window or world.destination:
         return
     files = files_in(archive)
     if archive not in world.restorable:

@@ -11,11 +11,16 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import struct
+from pathlib import Path
 from typing import BinaryIO
 
 MARKER = re.compile(rb"<write (\d+)>")
 INTACT, ROTTEN = b"amount=1000", b"amount=9000"
 ZEROS = bytes(1 << 20)
+# From doc/internals/formats.
+PREFIXED = re.compile(r"\d{8}-(\w{16})-[\w-]+_(\w{16})(?:-(\w{16})\.part|\.db)")
+PART_LAST_REVISION_AT = 88
 
 
 def value_of(number: int) -> bytes:
@@ -41,3 +46,16 @@ def writes_in(directory: str, only: str = "") -> set[int]:
                 with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
                     found.update(map(int, MARKER.findall(content(f))))
     return found
+
+
+def end_in(directory: str, history_id: int) -> tuple[int, int]:
+    """The last index and revision that a command has copied for a history, under any prefix.  Both are 0 unless a backup and its WAL reach them."""
+    files = [(int(found[2], 16), int(found[3] or "0", 16), path) for path in Path(directory).glob("*")
+             if (found := PREFIXED.fullmatch(path.name)) and int(found[1], 16) == history_id]
+    reach, parts = max((index for index, last, _ in files if not last), default=0), []
+    for first, last, path in sorted(files):
+        if not reach or first > reach + 1:
+            return 0, 0
+        reach = max(reach, last)
+        parts += [path] * bool(last)
+    return reach, max((struct.unpack_from("<q", path.read_bytes(), PART_LAST_REVISION_AT)[0] for path in parts), default=0)

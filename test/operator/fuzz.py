@@ -25,6 +25,7 @@ import advice
 import archives
 import invariants
 import progress
+import readers
 import rewinds
 from actions import Operator
 from invariants import Violation
@@ -74,9 +75,13 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
         elif step.startswith("rewind"):
             world.note(step)
             rewinds.rewind(operator, step.split()[1])
+        elif step.startswith("read-archive"):
+            world.note(step)
+            readers.read_archive(operator, *step.split()[1:])
         else:
             operator.perform(step)
     invariants.check_survival(world, "although the operator has not deleted it")
+    archives.check_no_repair(world)
     for archive in world.restorable:
         archives.check_retention(world, archive)
 

@@ -14,6 +14,7 @@ import time
 from dataclasses import dataclass, field
 from typing import Any
 
+from copies import end_in
 from node import Node, kill_together
 
 PASSWORD = "secret"
@@ -71,6 +72,7 @@ class Machine(Node):
         self.certificate = "good"                   # the kind in its files
         self.key = "right"                          # for an encrypted bucket
         self.term = 0                               # in the response to the last put
+        self.copies_to: str | None = None           # the destination of its --archive-command
         self.was_compacted = False                  # the revision of the last call
         self.is_stopping = False
         self.volume = Volume()
@@ -209,6 +211,12 @@ class Machine(Node):
         return "%x/%s" % (int(cluster), found.group(1)) if found else None
 
     def archived_revision(self) -> int:
+        """A member cannot read what its command has copied, so the files speak for it."""
+        if self.copies_to:
+            history, status = self.history(), self.status()
+            index, revision = end_in(self.copies_to, int(history.partition("/")[2], 16)) if history and status else (0, 0)
+            # The revision in a part may lag behind its last writes.
+            return int(status["header"]["revision"]) if index and index >= int(status["raftAppliedIndex"]) else revision
         found = re.search(r"^rusd_archive_revision (\S+)", self.request("/metrics")[1], re.M)
         return int(float(found[1])) if found else 0
 

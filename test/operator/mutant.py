@@ -151,6 +151,18 @@ class Mutant:
         if self.is_server and self.member.parent.name == "staging":
             self.filter_listings("/;alive-/d")
 
+    def listing_hides_later_parts(self) -> None:
+        if self.is_server:
+            self.filter_listings(r"/0{14}[1-9a-f].-.*\.part/d")
+
+    def readers_need_first_token(self) -> None:
+        if "rehearse" in self.argv:
+            self.argv.append("--initial-cluster-token=first")
+
+    def snapshot_gets_no_wal(self) -> None:
+        if "restore" in self.argv and any(word.endswith("saved.db") for word in self.argv):
+            self.drop("--archive")
+
     def target_ignored(self) -> None:
         self.drop("--restore-to-")
 

@@ -18,6 +18,9 @@ BAD_CERTIFICATES = ["other-ca", "expired", "other-host", "truncated"]
 STEPS = 36                      # no procedure begins after this many steps
 ARCHIVE_PROCEDURES = 3          # of an archive seed, whose steps take longer
 LIFECYCLE_RULES = ["all", "backups", "parts", "oldest", "one-part"]
+DAMAGES = ["emptied", "truncated", "header", "body"]
+READER_GROUPS = 4               # of the options that the guide does not use
+RECOVERIES = {"restore", "force_by_flag", "force_running", "force_stopped", "lose_everything", "restore_to_target"}
 
 
 @dataclass
@@ -79,6 +82,18 @@ class Procedures:
     def fall_behind(self, name: str) -> list[str]:
         """It draws nothing, so that it changes no other step of a seed."""
         return ["stop " + name, "write"] if len(self.members) > 1 and name != self.members[0] else []
+
+    def read_archive(self) -> list[str]:
+        return ["read-archive %d" % self.chooser.randrange(READER_GROUPS)] if "archive" in self.setup else []
+
+    def steps_of(self, name: str) -> list[str]:
+        """With an archive, each recovery is made twice, with the same choices."""
+        state, steps = self.chooser.getstate(), getattr(self, name)()
+        if name not in RECOVERIES or "archive" not in self.setup:
+            return steps
+        between = self.read_archive()
+        self.chooser.setstate(state)
+        return [*steps, *between, *getattr(self, name)(), *self.read_archive()]
 
     # ---- procedures ----
 
@@ -163,16 +178,19 @@ class Procedures:
                 "start " + survivor, "write", *each("start", rest)]
 
     def restore(self) -> list[str]:
-        source = self.chooser.choice(["snapshot", "archive"]) if "archive" in self.setup else "snapshot"
+        source = self.chooser.choice(["snapshot", "archive", "both"]) if "archive" in self.setup else "snapshot"
         arguments = [source, self.fresh(), ",".join(self.members), *self.maybe(["skip-existing"])]
         early = self.one()
-        return ["audit" if source == "archive" else "snapshot", "write", *self.halt(self.members), *self.lose(self.members),
+        return ["audit" if source == "archive" else "snapshot", "audit" if source == "both" else "write", *self.halt(self.members), *self.lose(self.members),
                 *self.maybe(["start " + early, "stop " + early]), *each("restore", self.members, *arguments), *self.new_archive(),
                 *each("start", self.members)]
 
     def resize(self) -> list[str]:
-        old = self.members
-        self.members = self.chooser.choice([new for new in (MACHINES[:1], MACHINES[:3], MACHINES[1:]) if new != old and set(new) & set(old)])
+        sizes = MACHINES[:1], MACHINES[:3], MACHINES[1:]
+        return self.resize_to(self.chooser.choice([new for new in sizes if new != self.members and set(new) & set(self.members)]))
+
+    def resize_to(self, new: list[str]) -> list[str]:
+        old, self.members = self.members, new
         added, removed = [n for n in self.members if n not in old], [n for n in old if n not in self.members]
         wanted = ",".join(self.members)
         if not self.is_auto:
@@ -243,6 +261,18 @@ class Procedures:
 
     def lifecycle_rule(self) -> list[str]:
         return ["lifecycle " + self.chooser.choice(LIFECYCLE_RULES), *self.chooser.choice([list, list, self.full_restart, self.lose_everything])()]
+
+    def damage_older_part(self) -> list[str]:
+        return ["age", "damage " + self.chooser.choice(DAMAGES), *self.chooser.choice([list, list, self.full_restart])(), "audit"]
+
+    def replace_members(self) -> list[str]:
+        """No member is left that has seen the history begin.  A snapshot may date from before that."""
+        if len(self.members) > 1:
+            steps = [step for name in self.shuffled() for step in ("wipe " + name, "start " + name, "audit", *self.maybe(["snapshot"]))]
+        else:
+            new = self.chooser.choice([name for name in MACHINES if name not in self.members])
+            steps = ["copy-token %s %s" % (new, self.members[0]), *self.resize_to(sorted([*self.members, new])), "audit", *self.maybe(["snapshot"]), *self.resize_to([new])]
+        return ["snapshot", *steps, *self.read_archive()]
 
     def second_cluster(self) -> list[str]:
         return ["stage " + self.chooser.choice(["empty", "empty", "data", "clone"]), "write", *self.maybe(["crash staging"])]
@@ -322,28 +352,43 @@ def is_archive_seed(seed: int) -> bool:
     return seed % 10 >= 7
 
 
-def generate_for_archive(chooser: random.Random, has_rclone: bool) -> Plan:
-    kind = chooser.choice(["yes", "bucket", "bucket", "crypt"])
+def choose_archive_setup(chooser: random.Random, has_rclone: bool, has_old: bool) -> dict[str, str]:
+    kind = chooser.choice(["yes", "command", "bucket", "bucket", "crypt"])
     setup = {"members": chooser.choice("113"), "state": "auto", "archive": kind if has_rclone else "yes"}
-    names = ["revert", "lifecycle_rule"] * 2 + ["lose_everything", "mounts_return", "outlast_retention", "wrong_clock", "archive_outage",
-                                                "power_failure", "force_by_flag"]
-    if setup["members"] == "3":
-        names += ["lose_volume", "lose_volumes", "long_outage"]
+    if setup["archive"] in ("bucket", "crypt"):
+        setup.update(chooser.choices([{"auto-restore": "yes"}, {"new-tokens": "yes"}, {}], [6, 3, 1])[0])
+    for option, value, applies in (("small-backlog", "yes", True), ("snap-db", "yes", True), ("from", "old", has_old)):
+        if chooser.random() < 0.2 and applies:
+            setup[option] = value
+    return setup
+
+
+def choose_archive_procedures(setup: dict[str, str]) -> list[str]:
+    names = ["lose_everything", "archive_outage", "power_failure", "replace_members"] + ["lose_volume", "long_outage"] * (setup["members"] == "3")
+    # No member can notice what happens to a command's files.
+    if setup["archive"] == "command":
+        return names + ["lose_everything", "replace_members", "restore", "restore", "force_by_flag", "mounts_return"]
+    names += ["outlast_retention", "damage_older_part"]
+    # Rivals with different tokens would be different clusters, of which a command must name one.
+    if "new-tokens" in setup:
+        return names + ["lose_everything"] * 4
+    names += ["revert", "lifecycle_rule"] * 2 + ["damage_older_part", "mounts_return", "wrong_clock", "force_by_flag"] + ["lose_volumes"] * (setup["members"] == "3")
     if setup["archive"] != "yes":
-        names += ["second_cluster", "second_cluster", "second_cluster_during_outage", "mounts_return"] + ["wrong_key"] * 5 * (kind == "crypt")
-        if chooser.random() < 0.8:
-            setup["auto-restore"] = "yes"
-            names += ["restore_to_target"] * 4
-    procedures, mistake_rate = Procedures(chooser, setup), chooser.choice([0, 0, 0.1])
-    recover = "recover " + ",".join(procedures.members)
-    steps = ["audit"]
-    for name in chooser.choices(names, k=ARCHIVE_PROCEDURES):
-        steps += with_mistakes(chooser, getattr(procedures, name)(), mistake_rate)
+        names += ["second_cluster", "second_cluster", "second_cluster_during_outage", "mounts_return"] + ["wrong_key"] * 5 * (setup["archive"] == "crypt")
+    return names + ["restore_to_target"] * 4 * ("auto-restore" in setup)
+
+
+def generate_for_archive(chooser: random.Random, has_rclone: bool, has_old: bool) -> Plan:
+    setup = choose_archive_setup(chooser, has_rclone, has_old)
+    procedures, mistake_rate = Procedures(chooser, setup), chooser.choice([0, 0, 0.1]) * ("new-tokens" not in setup)
+    steps = (["snapshot", *procedures.upgrade()] if "from" in setup else []) + ["audit"]
+    steps += procedures.maybe(["rewind " + chooser.choice(["gap", "level", "time"])])
+    for name in chooser.choices(choose_archive_procedures(setup), k=ARCHIVE_PROCEDURES):
+        steps += with_mistakes(chooser, procedures.steps_of(name), mistake_rate)
         steps += chooser.choice([["audit"], ["audit"], ["write", "spot-audit"], ["write"]])
+        recover = "recover " + ",".join(procedures.members)
         steps += chooser.choice([[], ["obey %d" % chooser.randrange(6), "write"], [recover]])
-    # Its draw comes last, so that it changes no other step of a seed.
-    steps[1:1] = procedures.maybe(["rewind " + chooser.choice(["gap", "level", "time"])])
-    return Plan(setup, steps + [recover] * (steps[-1] != recover) + ["audit"])
+    return Plan(setup, steps + [recover] * (steps[-1] != recover) + ["audit", *procedures.read_archive()])
 
 
 def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan:
@@ -351,8 +396,8 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     # It has its own generator, so that it changes no step of a seed.
     distance = {"revision-skip": "1000000"} if random.Random("revision-skip %d" % seed).random() < 0.25 else {}
     if is_archive_seed(seed):
-        plan = generate_for_archive(chooser, has_rclone)
-        return Plan(plan.setup | distance, plan.steps)
+        plan = generate_for_archive(chooser, has_rclone, has_old)
+        return plan if "from" in plan.setup else Plan(plan.setup | distance, plan.steps)
     setup = choose_setup(chooser, has_etcd, has_old)
     if setup.get("from") != "old":
         setup |= distance
@@ -372,7 +417,7 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     steps = procedures.take_over() if setup.get("from") == "etcd" else procedures.upgrade() if "from" in setup else []
     steps += ["follow"] * ("standby" in setup) + ["audit"] * ("archive" in setup)
     while len(steps) < STEPS:
-        part = getattr(procedures, chooser.choice(enabled))()
+        part = procedures.steps_of(chooser.choice(enabled))
         if chooser.random() < 0.3:
             part = interleave(chooser, part, getattr(procedures, chooser.choice(enabled))())
         steps += with_mistakes(chooser, part, mistake_rate) + checks
@@ -380,4 +425,5 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
             steps += ["obey %d" % chooser.randrange(6), "write"]
     # It has its own generator, so that it changes no other step of a seed.
     steps = interleave(random.Random("undelete %d" % seed), steps, ["undelete"])
-    return Plan(setup, steps + each("start", procedures.members) + ["obey %d" % chooser.randrange(6), "recover " + ",".join(procedures.members)] + checks)
+    return Plan(setup, steps + each("start", procedures.members) + ["obey %d" % chooser.randrange(6), "recover " + ",".join(procedures.members)] +
+                checks + procedures.read_archive())

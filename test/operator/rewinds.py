@@ -86,7 +86,7 @@ def paste_all(world: World, machine: Machine, output: str) -> None:
 def rewind(operator: Operator, kind: str) -> None:
     """The archive has a "gap", a part of a later "level", or writes without a "time"."""
     world = operator.world
-    if "archive" not in world.setup or world.setup["archive"] == "crypt" or world.has_broken_archive or world.has_overridden:
+    if "archive" not in world.setup or world.setup["archive"] in ("crypt", "command") or world.has_broken_archive or world.has_overridden:
         return
     machine = next(iter(world.serving()), None)
     if not machine or kind == "time" and (len(world.running()) > 1 or world.has_wrong_clock or world.changed_at):

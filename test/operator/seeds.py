@@ -5,6 +5,7 @@ test/operator/seeds.py
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import sys
 
@@ -72,11 +73,13 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=1 state=new standby=archived: follow; write; compare; unfollow; write; crash m1; switch lost; restore-standby; switch lost",
     "members=1 state=auto archive=yes: audit; rewind gap; rewind level; rewind time",
     "members=3 state=auto archive=bucket auto-restore=yes: mark; audit; stop m1; stop m2; stop m3; set-aside m1; set-aside m2; target revision; "
-    "recover m1,m2,m3; write"],
-    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy", "failed-restores", "forgotten-member"])
+    "recover m1,m2,m3; write",
+    "members=1 state=auto archive=command: audit; snapshot; wipe m1; restore m1 both 1 m1; start m1; audit; snapshot; read-archive 0 1 2 3"],
+    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy", "failed-restores", "forgotten-member",
+         "command-and-readers"])
 def test_archive_plan(program, directory, steps):
     """Shorter than the archive seeds, which the long tier runs."""
-    if "archive=yes" not in steps and not shutil.which("rclone"):
+    if not re.search("archive=(yes|command)", steps) and not shutil.which("rclone"):
         missing("rclone")
     fuzz.clear_environment()
     outcome = fuzz.run(fuzz.options_for(program, None, SLOWDOWN), Plan.parse(steps), directory)

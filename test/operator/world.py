@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 import signal
 import subprocess
 import time
@@ -24,6 +25,8 @@ EXIT_USAGE = 128
 ELECTION_TIMEOUT_MS = 300
 SETTLE_SECONDS = 4.0            # how long the operator watches a cluster that does not recover
 ARCHIVE_TIMEOUT_S = 1
+# From doc/reference/backup.md, without the syncs.
+ARCHIVE_COMMAND = "test -f {0}/%f || {{ cp %p {0}/.%f.$$ && mv {0}/.%f.$$ {0}/%f; }}"
 TARGET_FLAGS = {"restore-to-revision", "restore-to-time"}
 
 T = TypeVar("T")
@@ -82,12 +85,14 @@ class World:
         self.staging, self.proof = self.machines["staging"], self.machines["proof"]
         self.proof.data = os.path.join(self.scratch, "proof")       # it must not count as a copy of any write
         self.bucket = Bucket(self.archive("0"), self.scratch, setup["archive"] == "crypt") if setup.get("archive") in ("bucket", "crypt") else None
+        self.destination = self.archive("0") if setup.get("archive") == "command" else None
         self.unused_url = "%s://127.0.0.1:%d" % (scheme, free_ports(1)[0])
         self.began, self.count = time.monotonic(), 0
 
         self.intended = MACHINES[:int(setup["members"])]    # the last list that the operator declared
         self.last: Machine | None = None                    # of the previous step
         self.snapshot: str | None = None
+        self.snapshot_source: tuple[str | None, str] | None = None      # its history, and the archive that has the WAL after it
         self.volume_copies: dict[Machine, tuple[str, Volume]] = {}
         self.copied_after = 0                               # the number of the last write that they can have
         self.follower: Follower | None = None
@@ -100,6 +105,9 @@ class World:
         self.launch_signs: dict[Machine, list[Sign]] = {}   # of empty machines that may yet bootstrap
         self.restorable: dict[str, tuple[int, set[str]]] = {}   # by archive: a revision, and the files at that time
         self.changed_at: float | None = None                # the last outside change to an archive
+        self.proven: tuple[Machine, int] | None = None      # a member's revision, which the last copy of its archive has restored
+        self.whole_since: dict[Machine, tuple[int, float | None]] = {}      # the length of its log at its first such proof, and changed_at
+        self.was_read: tuple[str | None, set[str]] | None = None        # the history and its member IDs at the last read-archive
         self.directories: set[str] = set()                  # of the bucket, at the last check
         self.in_bucket: set[int] = set()                    # the writes that it was last seen to restore
         self.owed: set[int] = set()                         # those that no choice or target may have given up since
@@ -109,7 +117,7 @@ class World:
         self.owners: set[str] = set()                       # the histories that it was seen to restore
         self.superseded: set[str] = set()                   # those that were stopped while it restored another
         self.has_short_window = False                       # retention may have deleted files
-        self.has_broken_archive = False                     # by a lifecycle rule or a wrong key
+        self.has_broken_archive = False                     # by a lifecycle rule, damage or a wrong key
         self.forced_again: set[str] = set()                 # the histories that a repeated --force-new-cluster began
         self.has_overridden = False                         # the operator has forced, restored or undone a takeover
         self.first_restores: dict[str, int] = {}            # by cluster: the number of the last write before its first member's restore
@@ -164,6 +172,14 @@ class World:
 
     def configure_archive(self, machine: Machine) -> None:
         machine.settings.update({"archive-timeout": "%ds" % ARCHIVE_TIMEOUT_S, "backup-interval": "24h", "backup-keep": 2})
+        if "small-backlog" in self.setup:
+            machine.settings["archive-keep-size"] = 64 << 20
+        if "snap-db" in self.setup:
+            machine.settings["snap-db-interval"] = "2s"
+        if self.destination:
+            machine.settings.update({"archive-command": ARCHIVE_COMMAND.format(shlex.quote(self.destination)), "backup-keep": 0})
+            machine.copies_to = self.destination
+            return
         if not self.bucket:
             machine.settings["archive-dir"] = self.archive("0")
             return
@@ -187,7 +203,7 @@ class World:
         return path
 
     def archive_of(self, machine: Machine) -> str:
-        return self.bucket.path if self.bucket else (machine.running_settings or machine.settings)["archive-dir"]
+        return self.bucket.path if self.bucket else self.destination or (machine.running_settings or machine.settings)["archive-dir"]
 
     def idle_archive(self) -> contextlib.AbstractContextManager[None]:
         return self.bucket.idle() if self.bucket else contextlib.nullcontext()

@@ -69,28 +69,28 @@ EXEMPTION(slow_loser, "on slow disks, the loser of the witness's vote keeps its 
 		  [IN_LIVENESS] = 1)
 /* ---- the archive ---- */
 EXEMPTION(objects_lost, "the bucket has lost objects, so the latest state is checked only at the end",
-		  [IN_ARCHIVE] = 160)
+		  [IN_ARCHIVE] = 200)
 EXEMPTION(rolled_back_writes, "writes between a rollback of all volumes and a choice are not owed",
-		  [IN_ARCHIVE] = 15)
+		  [IN_ARCHIVE] = 10)
 EXEMPTION(branched_revision, "a revision names two states of a rolled-back history",
 		  [IN_ARCHIVE] = 0.05)
 EXEMPTION(chosen_revision, "a choice decides between two states of a revision",
-		  [IN_ARCHIVE] = 20)
+		  [IN_ARCHIVE] = 25)
 EXEMPTION(untimed_write, "a target time is ambiguous, because a write has no recorded time",
-		  [IN_ARCHIVE] = 30)
+		  [IN_ARCHIVE] = 20)
 EXEMPTION(parts_without_backup, "parts without a backup make a restore ask for a choice",
 		  [IN_ARCHIVE] = 0.05)
 EXEMPTION(seed_record_missing, "a restore asks for a choice, because the seed's record is missing",
 		  [IN_ARCHIVE] = 0.05)
 EXEMPTION(unproven_backup, "a starting member replaces a backup that no part covers, as after a rollback",
-		  [IN_ARCHIVE] = 2)
+		  [IN_ARCHIVE] = 2.5)
 EXEMPTION(unknown_tail, "no part shows that a replaced history ends without writes",
-		  [IN_ARCHIVE] = 20)
+		  [IN_ARCHIVE] = 16)
 EXEMPTION(drill_is_recent, "the cluster has not completed a check since a drill began",
-		  [IN_ARCHIVE] = 100)
+		  [IN_ARCHIVE] = 70)
 EXEMPTION(related_token_is_recent, "nor since a related token began any other directory",
-		  [IN_ARCHIVE] = 40)
+		  [IN_ARCHIVE] = 27)
 EXEMPTION(leader_with_other_flags, "a member with other flags releases a superseded cluster",
-		  [IN_ARCHIVE] = 3)
+		  [IN_ARCHIVE] = 1)
 EXEMPTION(flags_without_leader, "members with different flags report nothing without a leader",
 		  [IN_ARCHIVE] = 0.05)

@@ -10,6 +10,11 @@ from cells import FAULTS, Cell
 
 EXCUSES: list[Excuse] = [
     *actor_excuses.EXCUSES,
+    Excuse("etcd3gw", "restart failover compaction restore forcing lossy-forcing switchover cut-response", "watch", "silent",
+           "etcd3gw reads a watch in a thread that discards every error, so its iterator blocks for ever once the connection ends."),
+    Excuse("etcd3gw", "regrant new-password deleted-user revoked-certificate", "watch", "silent",
+           "etcd3gw reports neither a cancellation nor the end of a stream.  etcd keeps sending events to a client that has lost its access."),
+    Excuse("aetcd", "compaction", "requests", "spins", "aetcd's lock watches again from its key's compacted revision, without a pause.", by_chance=True),
 ]
 
 

@@ -6,8 +6,10 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import os
 import signal
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -28,6 +30,8 @@ READ_WRITE = 2
 # An actor spins if it exceeds both allowances together.  After a complaint it may connect to three members and log in.
 ROUND_TRIPS_PER_S = 8
 ROUND_TRIPS_PER_COMPLAINT = 15
+# Starting takes most of an actor's CPU time.  If all started at once, their first calls would time out.
+starting = threading.Semaphore(2 * len(os.sched_getaffinity(0)))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,7 +77,7 @@ class Stage:
     def new_cluster(self, count: int, flags: Iterable[str] = ()) -> Cluster:
         """Each member serves plain HTTP, and TLS with client certificates."""
         cluster = self.cleanup.enter_context(Cluster(self.server.program, count, election_ms=TIMERS_MS, flags=[
-            "--bcrypt-cost=4", "--cert-file=" + self.certificate[0], "--key-file=" + self.certificate[1], "--client-cert-auth",
+            "--heartbeat-interval=300", "--bcrypt-cost=4", "--cert-file=" + self.certificate[0], "--key-file=" + self.certificate[1], "--client-cert-auth",
             "--trusted-ca-file=" + self.authority.cert, "--client-crl-file=" + self.crl, *flags]))
         for member in cluster.members.values():
             self.tls_ports[member], = free_ports(1)
@@ -153,12 +157,15 @@ class Stage:
         # Node.js refuses an IP address as the server name.
         url = "https://localhost:%d" if player.uses_tls else "http://127.0.0.1:%d"
         files = (self.authority.cert, *self.certificates[actor.name]) if player.uses_tls else ("", "", "")
-        player.start({"ENDPOINTS": ",".join(url % port for port in player.forwarder.ports), "USER": actor.name if password else "",
-                      "PASSWORD": PASSWORD if password else "", "ETCD": self.server.etcd, "RUSDCTL": self.server.rusdctl, "PORT": str(free_ports(1)[0]),
-                      **dict(zip(("CA", "CERT", "KEY"), files))})
+        variables = {"ENDPOINTS": ",".join(url % port for port in player.forwarder.ports), "USER": actor.name if password else "",
+                     "PASSWORD": PASSWORD if password else "", "ETCD": self.server.etcd, "RUSDCTL": self.server.rusdctl, "PORT": str(free_ports(1)[0]),
+                     **dict(zip(("CA", "CERT", "KEY"), files))}
         try:
+            with starting:
+                player.start(variables)
+                wait_until(lambda: player.lines[begin:], "it reports", 2 * PATIENCE, every=0.2)
             wait_until(lambda: all(player.said(part, "view", since=begin) for part in actor.views) and all(player.said(part, "held", since=begin) for part in actor.locks)
-                       and (not actor.lease or self.stored(player, actor.lease_key)), "it starts", 2 * PATIENCE, every=0.2)
+                       and (not actor.lease or self.stored(player, actor.lease_key)), "it starts", 3 * PATIENCE, every=0.5)
             # The list may have had the first value, but only a watch brings the second.
             self.show(player, "kept", "%d" % next(player.numbers))
             self.show(player, "kept", "%d" % next(player.numbers))

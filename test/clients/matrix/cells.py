@@ -7,8 +7,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 
-from node import Failure, wait_until
-from players import COMPLAINTS, Player
+from node import PATIENCE, Failure, wait_until
+from players import COMPLAINTS, TTL_S, Player
 from stage import Stage
 
 # From best to worst.  All after the first two are faults.
@@ -37,7 +37,7 @@ class Judge:
             self.has_renewed = before is not None and (before[0] != kv.lease or 0 < before[1] < self.lease[1])
         return self.has_renewed
 
-    def await_parts(self, works: dict[str, Callable[[], object]]) -> None:
+    def await_parts(self, works: dict[str, Callable[[], object]], limit: float = PATIENCE) -> None:
         """With access, each part must work again, even after an error.  Without, a complaint is enough."""
         player = self.player
         pending = {part: test for part, test in works.items() if part not in player.faults}
@@ -50,7 +50,7 @@ class Judge:
                     del pending[part]
             return not pending
         with contextlib.suppress(Failure):
-            wait_until(is_settled, "all parts work", every=0.3)
+            wait_until(is_settled, "all parts work", limit, every=0.3)
         for part in pending:
             player.faults[part] = self.diagnosis(part, self.player.said(part))
 
@@ -100,7 +100,10 @@ class Judge:
         actor, player = self.actor, self.player
         if actor.puts:
             self.check_puts()
-        self.await_parts(self.views_after("1") | ({"lease": self.is_renewed} if actor.lease else {}))
+        self.await_parts(self.views_after("1"))
+        if actor.lease:
+            # Go's client gives up a lease only when its TTL has passed.
+            self.await_parts({"lease": self.is_renewed}, PATIENCE + (0 if player.has_access else TTL_S))
         self.stage.count_requests([player], QUIET_S)
         # A new list may have had the first value.
         self.await_parts(self.views_after("2") | self.release())

@@ -211,10 +211,15 @@ def same_password(stage):
 
 @event("Permission revoked and granted", concerns=lambda actor: actor.has_user)
 def regrant(stage):
-    stage.boot()
+    """A watch that rusd checks only after the grant would notice nothing."""
+    members = stage.boot()
     stage.attach_as_users()
     for actor in stage.actors:
-        stage.call("Auth/RoleRevokePermission", role=actor.name, key=actor.prefix.encode(), range_end=end_of(actor.prefix))
+        for prefix in (actor.prefix, *actor.grants):
+            stage.call("Auth/RoleRevokePermission", role=actor.name, key=prefix.encode(), range_end=end_of(prefix))
+    for member in members:
+        wait_until(lambda: stage.server.is_etcd or member.metrics()["etcd_debugging_mvcc_watcher_total"] == 0, "rusd cancels all watches")
+    for actor in stage.actors:
         stage.grant(actor)
 
 

@@ -61,6 +61,15 @@ def test_event(build, name):
     assert_acceptable(event, cells.get("rusd", {}), cells.get("etcd", {}))
 
 
+@pytest.mark.slow
+@pytest.mark.plain
+@pytest.mark.parametrize("name", ["lossy-forcing", "regrant"])
+def test_cheap_cells(server, ctl, name):
+    """rusdctl's next renewal would take 20 s."""
+    actors = [ACTORS["python-etcd3"], dataclasses.replace(ACTORS["rusdctl"], lease=False)]
+    assert_acceptable(EVENTS[name], play(EVENTS[name], Server(server, ctl, ""), actors), {})
+
+
 @pytest.mark.smoke
 @pytest.mark.plain
 def test_excuses_name_cells():

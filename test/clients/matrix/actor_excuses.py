@@ -21,6 +21,10 @@ EXCUSES = [
     Excuse("go go-naming watchcache", "revoked-certificate", "watch naming informer barrier", "silent",
            "rusd closes the connection, and Go's client reconnects without ever reporting a failed handshake to a watch.  An error would also end the "
            "watches of clients whose certificate was renewed on disk."),
+    Excuse("go", "new-password deleted-user revoked-certificate", "lease", "silent",
+           "Go's client reports a failed keep-alive only when the TTL is over, which may be after the judge's limit.", by_chance=True),
+    Excuse("watchcache", "lost-quorum", "requests", "spins",
+           "After \"no leader\", Kubernetes' watch cache watches again without a pause for 30 s, to avoid a new list.", by_chance=True),
 
     Excuse("grpc-proxy-user", " ".join([RECOVERIES, WITHDRAWALS, "auth-enable"]), "watch", "silent", PROXY_CANCEL),
     Excuse("grpc-proxy-user", OUTAGES, "watch", "silent", PROXY_CANCEL, by_chance=True),

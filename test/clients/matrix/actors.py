@@ -41,5 +41,6 @@ ACTORS = [
           locks=("lock", "election")),
     Actor("rust", "Rust", (BUILT + "/matrix/rust",), locks=("lock", "election")),
     # The API server has no flag for a password, and does not keep its leases alive.
-    Actor("watchcache", "Kubernetes", (BUILT + "/matrix/watchcache",), views=("informer",), lease=False, has_password=False, encode=pod),
+    Actor("watchcache", "Kubernetes", (BUILT + "/matrix/watchcache",), views=("informer",), lease=False, has_password=False, encode=pod,
+          grants=("compact_rev_key",)),
 ]

@@ -8,8 +8,14 @@ import actor_excuses
 from actor import Excuse
 from cells import FAULTS, Cell
 
+USERS = "go go-naming go-leasing npm jetcd rust watchcache python-etcd3 aetcd etcd3gw patroni patroni-debian rusdctl"
+PARTS = "watch naming leasing informer lease put lock mutex rwmutex election elect leader"
+
 EXCUSES: list[Excuse] = [
     *actor_excuses.EXCUSES,
+    # Which parts notice a short withdrawal on etcd is chance.
+    Excuse(USERS, "regrant new-password deleted-user revoked-certificate", PARTS, "error",
+           "rusd ends open calls when their access is withdrawn.  etcd keeps serving them, which leaks data.", by_chance=True),
     Excuse("etcd3gw", "restart failover compaction restore forcing lossy-forcing switchover cut-response", "watch", "silent",
            "etcd3gw reads a watch in a thread that discards every error, so its iterator blocks for ever once the connection ends."),
     Excuse("etcd3gw", "regrant new-password deleted-user revoked-certificate", "watch", "silent",

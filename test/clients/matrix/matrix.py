@@ -74,4 +74,5 @@ def test_cheap_cells(server, ctl, name):
 @pytest.mark.plain
 def test_excuses_name_cells():
     for excuse in EXCUSES:
-        assert all(EVENTS[event].concerns(ACTORS[actor]) for event in excuse.events.split() for actor in excuse.actors.split()), excuse
+        exist = [EVENTS[event].concerns(ACTORS[actor]) for event in excuse.events.split() for actor in excuse.actors.split()]
+        assert any(exist) if excuse.by_chance else all(exist), excuse

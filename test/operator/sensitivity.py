@@ -42,7 +42,7 @@ ROWS = [
     ("unarchived", "restart_ignores_archive", "members=1 state=new archive=yes: stop m1; start m1; audit"),
     ("expired", "restart_expires_backups", "members=1 state=new archive=yes: audit; audit; write; stop m1; start m1"),
     ("unrestorable", "reverted_volume_drops_uploads", BUCKET + REVERT + "audit"),
-    ("needless-repair", "listing_hides_later_parts", BUCKET + "audit; age"),
+    ("needless-repair", "listing_hides_later_parts", BUCKET + "audit; age; age"),
     ("unreadable", "readers_need_first_token", "members=1 state=auto archive=bucket new-tokens=yes: audit; wipe m1; restore m1 archive 1 m1; start m1; read-archive"),
     ("unreadable", "snapshot_gets_no_wal", "members=1 state=auto archive=command: audit; snapshot; read-archive"),
     ("rolled-back", "returning_volume_ignores_successor", BUCKET + "audit; unmount m1; start m1; settle; audit; remount m1; start m1"),

@@ -39,6 +39,7 @@ static void
 scrub_choose(const Scrub *scrub, const ArchivedFiles *listed, uint64_t base, ScrubBatch *batch)
 {
 	int64_t credit = scrub->credit;
+	char *end = batch->names;
 
 	for (uint32_t i = 0; i < listed->count && credit > 0; i++)
 	{
@@ -47,7 +48,7 @@ scrub_choose(const Scrub *scrub, const ArchivedFiles *listed, uint64_t base, Scr
 		if (file->is_backup || archived_compare(file, &scrub->next) < 0 ||
 			file->last_index <= base || file->last_index > scrub->end_index)
 			continue;
-		(void) strcat(strcat(batch->names, archived_name(file, (char[PART_NAME_BYTES]){0})), "\n");
+		end = stpcpy(end + strlen(archived_name(file, end)), "\n");
 		batch->last = *file;
 		batch->count++;
 		batch->missing += file->first_index + file->last_index;

@@ -73,7 +73,7 @@ command_copy(const char *staged, const char *outgoing, uint64_t reserve_bytes)
 
 	/* One large sync at the end would delay WAL syncs. */
 	while (good && done < bytes)
-		good = sendfile(to, from, &done, COPY_STEP_BYTES) > 0 && fdatasync(to) == 0;
+		good = sendfile(to, from, &done, COPY_STEP_BYTES) > 0 && my_fs->sync(my_fs, to) == 0;
 	if (!good)
 		(void) unlink(outgoing);
 	return good;

@@ -7,6 +7,7 @@
 #include "rusd.h"
 
 #include "backup/catalog/catalog.h"
+#include "base/utils/arena.h"
 #include "base/utils/log.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
@@ -85,14 +86,16 @@ archived_unfinished_index(const char *name)
 static const char *
 archived_keep_prefix(const char *prefix)
 {
+	static Arena arena;
 	static char **kept;
 	static uint32_t count;
 
 	for (uint32_t i = 0; i < count; i++)
 		if (strcmp(kept[i], prefix) == 0)
 			return kept[i];
-	Check(catalog_grow(&kept, count, sizeof(*kept)) && (kept[count] = strdup(prefix)) != NULL);
-	return kept[count++];
+	Check(catalog_grow(&kept, count, sizeof(*kept)) &&
+		  (kept[count] = arena_alloc(&arena, strlen(prefix) + 1)) != NULL);
+	return memcpy(kept[count++], prefix, strlen(prefix) + 1);
 }
 
 bool

@@ -15,14 +15,17 @@ PROXY_CANCEL = "grpc-proxy resumes a watch with its first token, and passes on n
 CAMPAIGN = "If its watch is cancelled or refused, a Campaign of npm's etcd3 waits for ever for a second cancellation."
 
 EXCUSES = [
+    Excuse("npm npm-anonymous jetcd rust", "failover lost-quorum", "watch lease lock election", "error",
+           "These libraries report a broken stream, and it is chance whether theirs was on a member that failed.", by_chance=True),
+    Excuse("watchcache", "forcing", "informer", "error",
+           "rusd resets Kubernetes' watch cache after every recovery, because its informers may have seen lost writes through another API server."),
+
     Excuse("go", "compaction " + WITHDRAWALS, "barrier", "wrong", BARRIER),
     Excuse("go", "compaction", "requests", "spins", "RWMutex ignores the error of its watch, and asks for the same compacted revision again.",
            by_chance=True),
     Excuse("go go-naming watchcache", "revoked-certificate", "watch naming informer barrier", "silent",
            "rusd closes the connection, and Go's client reconnects without ever reporting a failed handshake to a watch.  An error would also end the "
            "watches of clients whose certificate was renewed on disk."),
-    Excuse("go", "new-password deleted-user revoked-certificate", "lease", "silent",
-           "Go's client reports a failed keep-alive only when the TTL is over, which may be after the judge's limit.", by_chance=True),
     Excuse("watchcache", "lost-quorum", "requests", "spins",
            "After \"no leader\", Kubernetes' watch cache watches again without a pause for 30 s, to avoid a new list.", by_chance=True),
 
@@ -32,8 +35,7 @@ EXCUSES = [
            "requests", "spins", "grpc-proxy's own watch for a lost leader has no token, and it retries that ten times a second.", by_chance=True),
 
     Excuse("npm npm-anonymous", "cut-response", "put", "repeats", "npm's etcd3 retries every call after UNAVAILABLE, including writes."),
-    Excuse("npm npm-anonymous", "compaction", "election", "silent", CAMPAIGN),
-    Excuse("npm", "regrant", "election", "silent", CAMPAIGN),
+    Excuse("npm npm-anonymous", "compaction regrant", "election", "silent", CAMPAIGN, by_chance=True),
     # Another call may have logged in again before the watch resumes.
     Excuse("npm", RECOVERIES + " " + OUTAGES, "election", "silent", CAMPAIGN, by_chance=True),
     Excuse("npm", RECOVERIES + " " + OUTAGES, "watch lock election lease put", "stuck silent",

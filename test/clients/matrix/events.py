@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 
 from actor import Actor
 from cluster import Member
-from node import check, error_of, noise, wait_until
+from node import KEPT_OPEN, check, error_of, noise, wait_until
 from players import COMPLAINTS, Player
 from stage import PASSWORD, ROOT, Stage, end_of
 from standbys import Tools, begins
@@ -297,21 +297,24 @@ def lost_response(stage):
 
 @event("Response lost by rusd", in_etcd=False, concerns=lambda actor: actor.name == "npm")
 def lost_at_shutdown(stage):
-    """The same without an injection point, for the one library that repeats writes: unread responses use up the backend's memory, so one more has to
-    wait.  Only that write is judged, because the others are cut off."""
+    """The same without an injection point, for the one library that repeats writes.  Responses on a stalled link use up a backend's memory, so later
+    ones have to wait, and the shutdown reports them as lost.  Only those writes are judged, because the earlier responses are cut off."""
     first, second, _ = members = stage.boot("--backend-memory=16MiB")
-    stage.actors = [dataclasses.replace(actor, one_endpoint=True) for actor in stage.actors]
+    stage.actors = [dataclasses.replace(actor, argv=(*actor.argv, "%d" % KEPT_OPEN)) for actor in stage.actors]         # the timeout of its calls
     stage.attach_as_users()
     player, = stage.players
-    keys = ["put/large-%d" % i for i in range(150)]
-    for i, key in enumerate(keys):
-        stage.root.put((player.actor.prefix + key).encode(), noise(400000, i))
-    check(stage.answer(player, player.put()) == "done", "it has logged in")
-    player.forwarder.responds.clear()
-    await_applied(stage, player, [player.put(key, 1) for key in keys[:-1]])
+    # It chooses a member at random for each.
+    earlier, later = (["put/%s-%d" % (name, i) for i in range(count)] for name, count in (("earlier", 240), ("later", 30)))
+    value = noise(400000)
+    for key in earlier + later:
+        stage.root.put((player.actor.prefix + key).encode(), value)
+    player.forwarder.stall()
+    await_applied(stage, player, [player.put(key, 1) for key in earlier])
     player.puts.clear()
-    await_applied(stage, player, [player.put(keys[-1], 1)])
+    await_applied(stage, player, [player.put(key, 1) for key in later])
     first.stop()
     stage.route(members, own=second)
-    player.forwarder.responds.set()
-    stage.answer(player, keys[-1])
+    player.forwarder.resume()
+    for key in later:
+        stage.answer(player, key)
+    check(any("was applied" in str(player.said(key, "failed")) or stage.stored(player, key).version > 2 for key in later), "a response was lost")

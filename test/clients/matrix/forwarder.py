@@ -16,8 +16,8 @@ from node import free_ports
 class Link:
     """One connection."""
 
-    def __init__(self, near: socket.socket, far: socket.socket) -> None:
-        self.near, self.far = near, far
+    def __init__(self, near: socket.socket, far: socket.socket, responds: threading.Event) -> None:
+        self.near, self.far, self.responds = near, far, responds
         self.is_answered = True
 
     def cut(self) -> None:
@@ -34,8 +34,8 @@ class Forwarder:
         self.round_trips = 0    # unlike requests, they can be counted in every protocol, and through TLS
         self.is_open = True
         self.cuts_if: Callable[[], bool] | None = None          # asked before each response, until it is true
-        self.responds = threading.Event()
-        self.responds.set()
+        self.responds = [threading.Event() for _ in self.ports]
+        self.resume()
         self.links: set[Link] = set()
         self.listeners = [socket.create_server(("127.0.0.1", port)) for port in self.ports]
         for number in range(count):
@@ -62,7 +62,7 @@ class Forwarder:
             with far:
                 for each in (near, far):
                     each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                link = Link(near, far)
+                link = Link(near, far, self.responds[number])
                 self.links.add(link)
                 if not self.is_open:
                     link.cut()
@@ -93,11 +93,11 @@ class Forwarder:
                 if self.is_cut_here():
                     withheld.clear()
                     break
-                if self.responds.is_set():
+                if link.responds.is_set():
                     link.is_answered = True
                     link.near.sendall(withheld)
                     withheld.clear()
-        self.responds.wait()
+        link.responds.wait()
         with contextlib.suppress(OSError):
             link.near.sendall(withheld)
         link.cut()
@@ -114,9 +114,17 @@ class Forwarder:
         for link in list(self.links):
             link.cut()
 
+    def stall(self) -> None:
+        """Withholds the responses on the first port."""
+        self.responds[0].clear()
+
+    def resume(self) -> None:
+        for each in self.responds:
+            each.set()
+
     def close(self) -> None:
         self.is_open = False
         for listener in self.listeners:
             listener.shutdown(socket.SHUT_RDWR)
         self.cut()
-        self.responds.set()
+        self.resume()

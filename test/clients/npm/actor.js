@@ -9,7 +9,7 @@ const readline = require('node:readline');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Etcd3, EtcdLockFailedError } = require('etcd3');
 
-const CALL_MS = 10000;
+const CALL_MS = 1000 * Number(process.argv[2] ?? 10);
 const PAUSE_MS = 1000;
 
 const setting = name => process.env[`MATRIX_${name}`];

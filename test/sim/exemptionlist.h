@@ -82,8 +82,6 @@ EXEMPTION(parts_without_backup, "parts without a backup make a restore ask for a
 		  [IN_ARCHIVE] = 0.05)
 EXEMPTION(seed_record_missing, "a restore asks for a choice, because the seed's record is missing",
 		  [IN_ARCHIVE] = 0.05)
-EXEMPTION(record_deleted, "once the records are deleted, a later directory supersedes an unrelated one",
-		  [IN_ARCHIVE] = 0.1)
 EXEMPTION(unproven_backup, "a starting member replaces a backup that no part covers, as after a rollback",
 		  [IN_ARCHIVE] = 2.5)
 EXEMPTION(unknown_tail, "no part shows that a replaced history ends without writes",

@@ -34,6 +34,8 @@ class Etcd3(Application):
     def acquire(self, client):
         """Waits as Lock.acquire() would, which raises TypeError instead with tenacity 7 or later."""
         lock = client.lock(PREFIX[1:] + "lock", TTL)
+        if lock.acquire(timeout=0):
+            return lock
         events, cancel = client.watch(lock.key)
         try:
             while not lock.acquire(timeout=0):

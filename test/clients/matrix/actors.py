@@ -33,7 +33,7 @@ ACTORS = [
     go("go-leasing", "Go", "leasing", views=("leasing",), lease=False, puts=False, writes_data=True),
     # The proxy refuses a certificate that has a common name.  It renews leases without a token, so they work only without users.
     go("grpc-proxy", "grpc-proxy", "-proxy", "watch", "lease", "mutex", locks=("mutex",), has_password=False, has_tls=False),
-    go("grpc-proxy-user", "grpc-proxy", "-proxy", "watch", lease=False, has_tls=False),
+    go("grpc-proxy-user", "grpc-proxy with users", "-proxy", "watch", lease=False, has_tls=False),
     Actor("npm", "npm etcd3", ("node", NPM), needs=NPM, locks=("lock", "election")),
     # Its watches resume without a new login, so a recovery ends them for that reason before any other.
     Actor("npm-anonymous", "npm etcd3", ("node", NPM), needs=NPM, locks=("lock", "election"), has_password=False, has_tls=False),

@@ -106,7 +106,9 @@ class Judge:
             self.await_parts({"lease": self.is_renewed}, PATIENCE + (0 if player.has_access else TTL_S))
         self.stage.count_requests([player], QUIET_S)
         # A new list may have had the first value.
-        self.await_parts(self.views_after("2") | self.release())
+        self.await_parts(self.views_after("2"))
+        # A waiter that has failed may have left its key in the queue, until its lease expires.
+        self.await_parts(self.release(), PATIENCE + TTL_S)
         self.check_versions()
         if player.process.poll() is not None:
             player.faults["process"] = "stuck", "it has exited with status %d" % player.process.returncode

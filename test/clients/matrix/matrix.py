@@ -65,8 +65,8 @@ def test_event(build, name):
 @pytest.mark.plain
 @pytest.mark.parametrize("name", ["lossy-forcing", "regrant"])
 def test_cheap_cells(server, ctl, name):
-    """rusdctl's next renewal would take 20 s."""
-    actors = [ACTORS["python-etcd3"], dataclasses.replace(ACTORS["rusdctl"], lease=False)]
+    """rusdctl's next renewal would take 20 s, and its locks a whole TTL."""
+    actors = [ACTORS["python-etcd3"], dataclasses.replace(ACTORS["rusdctl"], lease=False, locks=())]
     assert_acceptable(EVENTS[name], play(EVENTS[name], Server(server, ctl, ""), actors), {})
 
 

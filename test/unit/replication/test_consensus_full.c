@@ -639,6 +639,45 @@ a_retention_limits_compactions_for_room(void **state)
 	end_world(world);
 }
 
+/* Until the retention lets its versions go, a writer that had its share gets no second one. */
+static void
+a_share_of_the_reserve_lasts_for_the_retention(void **state)
+{
+	static const struct
+	{
+		uint64_t period_ns, revisions;
+		int64_t compacted;
+		Status verdict;
+	} cases[] = {{0, 0, 0, RUSD_AGAIN},
+				 {259200000 * MS, 0, 0, RUSD_NOSPACE},
+				 {0, 100000, 0, RUSD_NOSPACE},
+				 {259200000 * MS, 0, 130, RUSD_AGAIN}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		World *world =
+			begin_world_retaining(160 * SHM_FRAME_BYTES, cases[i].period_ns, cases[i].revisions);
+		Backend backend;
+
+		settle(world);
+		begin_backend(world, &backend);
+		assert_int_equal(use_pages(world, 160), FULL_SERVES);
+		do
+		{
+			propose(&backend, ENTRY_PUT, SHM_FRAME_BYTES, 2, PROPOSAL_GOES_ON);
+			settle(world);
+		} while (answer(&backend) == RUSD_AGAIN);
+		(void) compactions_until(world, 130);
+		world->root.compacted = cases[i].compacted;
+		(void) compactions_until(world, 140);
+		propose(&backend, ENTRY_PUT, SHM_FRAME_BYTES, 2, PROPOSAL_GOES_ON);
+		settle(world);
+		assert_int_equal(answer(&backend), cases[i].verdict);
+		end_world(world);
+	}
+}
+
 int
 main(void)
 {
@@ -659,6 +698,7 @@ main(void)
 		cmocka_unit_test(it_compacts_past_one_bulk_delete),
 		cmocka_unit_test(a_retention_limits_the_step_past_a_bulk_delete),
 		cmocka_unit_test(a_retention_limits_compactions_for_room),
+		cmocka_unit_test(a_share_of_the_reserve_lasts_for_the_retention),
 	};
 
 	alarm(120);

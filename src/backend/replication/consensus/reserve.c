@@ -115,7 +115,8 @@ reserve_admit(Reserve *reserve, uint64_t now_ns, const ReserveWrite *write, uint
 {
 	uint64_t *accounts[ACCOUNTS_PER_WRITE];
 	uint32_t count = find_accounts(reserve, write, accounts);
-	double periods = (double) (now_ns - reserve->decayed_ns) / (double) Max(reserve->history_ns, 1);
+	double period_ns = Max((double) Max(reserve->history_ns, 1), reserve->held_ns);
+	double periods = (double) (now_ns - reserve->decayed_ns) / period_ns;
 	double held = 0;
 
 	/* All accounts decay together, so that their order does not depend on how often each is used. */

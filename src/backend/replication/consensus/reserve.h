@@ -22,6 +22,7 @@ typedef struct Reserve
 	uint64_t sample_count;
 	int64_t revisions[HISTORY_SAMPLES]; /* a ring */
 	int64_t old_revision;               /* until the ring is full: one that is old enough, or 0 */
+	double held_ns; /* how long a retention keeps what is written, while it prevents compaction */
 	uint64_t decayed_ns;
 	uint64_t accounts[1 << ACCOUNT_BITS]; /* bytes recently admitted, by hash */
 } Reserve;

@@ -16,6 +16,7 @@
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/part_fixture.h"
 #include "backup/catalog/lineage.h"
+#include "backup/catalog/summary.h"
 
 #define OWN "own"
 #define OTHER "other"
@@ -169,6 +170,19 @@ adopted(void)
 	return sequence;
 }
 
+/* Returns a bit for the number of each history that a listing calls current. */
+static uint32_t
+listed_as_current(void)
+{
+	Summary summary = {.catalog = &catalog};
+	uint32_t current = 0;
+
+	read_catalog(NULL);
+	while (summary_next(&summary))
+		current |= (uint32_t) summary.is_current << summary.history->sequence;
+	return current;
+}
+
 static void
 without_a_token_a_successor_is_taken_but_no_drill(void **state)
 {
@@ -184,9 +198,11 @@ without_a_token_a_successor_is_taken_but_no_drill(void **state)
 	assert_int_equal(adopted(), 2);
 	add_part(&drill, 31, 40);
 	assert_int_equal(adopted(), 3);
+	assert_int_equal(listed_as_current(), 1 << 3);
 	/* The cluster is still running, but has not archived its further entry yet. */
 	check_as(own);
 	assert_int_equal(adopted(), 0);
+	assert_int_equal(listed_as_current(), 1 << 2 | 1 << 3);
 	add_part(&own, 31, 35);
 	assert_int_equal(adopted(), 0);
 }

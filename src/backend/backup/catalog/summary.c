@@ -413,9 +413,11 @@ add_history(Summary *summary)
 	for (CatalogHistory *directory = summary_directory(summary, NULL); directory != NULL;
 		 directory = summary_directory(summary, directory))
 	{
-		const CatalogHistory *replacer =
+		CatalogHistory *replacer =
 			lineage_replacer(catalog, directory, BY_OWN_TOKEN | BY_OTHER_TOKEN);
 
+		if (replacer != NULL && tokens_is_drill(catalog, directory, replacer))
+			replacer = NULL;
 		if (replacer != NULL)
 			summary->replacer = replacer;
 		summary->is_current |=

@@ -107,6 +107,18 @@ has_outlived(Catalog *catalog, CatalogHistory *own, CatalogHistory *other)
 		   last_logged_ms(catalog, own, 0) > last_logged_ms(catalog, other, UINT64_MAX);
 }
 
+bool
+tokens_is_drill(Catalog *catalog, CatalogHistory *own, CatalogHistory *other)
+{
+	uint64_t token = catalog->token;
+	bool is_drill;
+
+	catalog->token = own->token;
+	is_drill = other->token != own->token && has_outlived(catalog, own, other);
+	catalog->token = token;
+	return is_drill;
+}
+
 /* Returns the directory that has the entries of `own`: a chosen one begins empty. */
 static CatalogHistory *
 source_of(Catalog *catalog, CatalogHistory *own)

@@ -17,8 +17,10 @@ import pytest
 
 from autocluster import lose_volume, page, waits
 from buckets import RESTORE, minio, shell, site, started, top  # noqa: F401
-from node import PATIENCE, wait_until
+from content import told
+from node import PATIENCE, Client, Node, wait_until
 from restorable import wait_restorable
+from skips import last_skip
 
 pytestmark = pytest.mark.slow
 
@@ -261,3 +263,22 @@ def test_forcing_reads_the_archive(site, flag, how):  # noqa: F811
     for path in [*pods.archive.rglob("*.part"), *pods.archive.rglob("*.db")]:
         path.write_bytes(bytes(path.stat().st_size))
     assert warnings() == [unread]
+
+
+def test_forced_copy_skips_although_the_archive_is_ahead(server, ctl, tmp_path):
+    """Unlike a member with peers, it would serve after a refusal."""
+    (tmp_path / "archive").mkdir()
+    with Node(server, ["--archive-dir=%s" % (tmp_path / "archive"), "--archive-timeout=1s"]) as node:
+        kept = Client(node.endpoint).put(b"key", b"kept").header.revision
+        node.stop()
+        shutil.copytree(node.data, tmp_path / "copy")
+        node.start()
+        lost = Client(node.endpoint).put(b"key", b"lost").header.revision
+        wait_restorable(lost, node)
+        node.stop(signal.SIGKILL)
+        shutil.rmtree(node.data)
+        shutil.copytree(tmp_path / "copy", node.data)
+        told(ctl, "force-new-cluster", "--data-dir", node.data)
+        node.start()
+        assert Client(node.endpoint).put(b"key", b"new").header.revision > lost
+        assert last_skip(node)[0] == kept and node.logged("the archive has later writes")

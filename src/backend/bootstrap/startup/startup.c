@@ -301,30 +301,31 @@ read_history_id(Shm *shm, uint64_t *id)
 	return status;
 }
 
-typedef struct ArchiveComparison
-{
-	uint64_t history_id;
-	bool is_unread;
-	bool is_ahead;
-} ArchiveComparison;
-
-static ArchiveComparison
+/*
+ * This only warns: the flag is the override for a refusal of rusdctl force-new-cluster, and a member
+ * that is alone would serve anyway.  Returns false if the archive is unread.
+ */
+static bool
 compare_with_archive(Shm *shm, ArchivedEnd *archived_end)
 {
 	LogPosition last = {term_untagged(shm->recovered->last_term), shm->recovered->last_index},
 				end = {0};
-	ArchiveComparison result = {0};
+	uint64_t history_id;
+	bool is_read = false;
 
 	if (*config.archive_remote == '\0' && *config.archive_dir == '\0')
-		return result;
-	result.is_unread = read_history_id(shm, &result.history_id) != RUSD_OK;
-	if (!result.is_unread)
-		result.is_unread = !archived_end(result.history_id, &end);
+		return true;
+	if (read_history_id(shm, &history_id) == RUSD_OK)
+		is_read = archived_end(history_id, &end);
 	else
 		log_warn("could not check whether the archive has later writes than this member",
 				 LOG_TEXT("error", "the store is unreadable"));
-	result.is_ahead = logpos_lacks(last, end);
-	return result;
+	if (logpos_lacks(last, end))
+		log_warn("the archive has later writes than this member, and forcing continues without "
+				 "them: to keep them, stop this member, and restore the archive "
+				 "(doc/disaster-recovery.md)",
+				 LOG_ID("history-id", history_id), LOG_UNSIGNED("last-index", last.index));
+	return is_read;
 }
 
 static Status
@@ -338,15 +339,7 @@ force_new_cluster(Shm *shm, ArchivedEnd *archived_end, char *message, size_t mes
 	/* Some single members always have the flag, which changes nothing after its first start. */
 	if (!is_stale || (found->configuration.member_count == 1 && found->change_count > 0))
 	{
-		ArchiveComparison archive = compare_with_archive(shm, archived_end);
-
-		/* The flag is the override for a refusal of rusdctl force-new-cluster, so this only warns. */
-		if (archive.is_ahead)
-			log_warn("the archive has later writes than this member, and --force-new-cluster "
-					 "continues without them: to keep them, stop this member, and restore the "
-					 "archive (doc/disaster-recovery.md)",
-					 LOG_ID("history-id", archive.history_id),
-					 LOG_UNSIGNED("last-index", found->last_index));
+		(void) compare_with_archive(shm, archived_end);
 		log_info("if writes may be lost, " SKIP_NOTICE,
 				 LOG_TEXT("revision-skip", config.revision_skip));
 	}
@@ -373,15 +366,13 @@ static bool
 accepts_request_alone(Shm *shm, StartupOrders *orders, ArchivedEnd *archived_end)
 {
 	const NodeRecovered *found = shm->recovered;
-	ArchiveComparison archive;
 
 	if (orders->is_restart || found->configuration.member_count != 1 || found->change_count != 0 ||
 		found->configuration.members[0].id != found->member_id ||
 		!order_is_fresh(my_fs, FORCE_FILE))
 		return false;
-	archive = compare_with_archive(shm, archived_end);
-	orders->is_uncompared = archive.is_unread;
-	return !archive.is_ahead;
+	orders->is_uncompared = !compare_with_archive(shm, archived_end);
+	return true;
 }
 
 /* If the node dies before the outcome is recorded, it is a single voter, and at most skips again. */

@@ -1,4 +1,4 @@
-"""Prints the last results as the table of doc/applications.md.  With --details, prints each part that did not continue instead.
+"""Prints the last results as the table of doc/reference/clients.md.  With --details, prints each part that did not continue instead.
 
 test/clients/matrix/summary.py
 """

@@ -68,6 +68,14 @@ def test_bad_value(program, tmp_path, value):
     assert done.returncode == 1 and "--revision-skip must be clock, or a number from 1000000" in done.stdout + done.stderr
 
 
+@pytest.mark.parametrize("value, shows", [("2000000", "revision-skip=2000000"), ('"2000000"', "revision-skip=2000000"),
+                                          ("clock", "revision-skip=clock"), ("5", "--revision-skip must be clock")])
+def test_configuration_file(program, tmp_path, value, shows):
+    Path(tmp_path, "rusd.yml").write_text("revision-skip: %s\n" % value)
+    done = subprocess.run([program, "--config-file=rusd.yml", "--check-config"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == (value == "5") and shows in done.stdout + done.stderr
+
+
 def test_restores(program, ctl):
     with Node(program, [DISTANCE]) as node:
         kept = Client(node.endpoint).put(b"key", b"kept").header.revision

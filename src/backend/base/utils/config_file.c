@@ -476,6 +476,8 @@ join_list(Walk *walk, const Node *list, const char *path, char value[VALUE_SIZE]
 static const char *
 wrong_kind(const Param *param, NodeKind kind)
 {
+	if (kind == NODE_INT && strcmp(param->flag, "revision-skip") == 0)
+		return NULL;
 	switch (param_is_byte_count(param) ? PARAM_SIZE : param->type)
 	{
 		case PARAM_BOOL:

@@ -152,6 +152,7 @@ def test_forcing(program, ctl, is_upgrading):
         survivor.flags += [DISTANCE, "--force-new-cluster"]
         survivor.start()
         assert survivor.logged("the revision will skip ahead")
+        assert survivor.logged("finishes the upgrade: rollback is no longer possible") == is_upgrading
         check_recovered(survivor, kept + N, began)
         survivor.flags.clear()
         refused_by_its_directory(survivor, released(LAST))

@@ -208,7 +208,8 @@ def test_copy_that_is_put_back(node, client, ctl, tmp_path, by_flag):
     if by_flag:
         node.flags.append("--force-new-cluster")
     else:
-        assert "the revision will skip ahead" in told(ctl, "force-new-cluster", "--data-dir", node.data)
+        notice = told(ctl, "force-new-cluster", "--data-dir", node.data).splitlines()[0]
+        assert "the revision will skip ahead" in notice and "cannot be rolled back" in notice
     node.start()
     floor = check_skipped(Client(node.endpoint), kept, lost, began)
     assert node.logged("the revision will skip ahead" if by_flag else "applied rusdctl force-new-cluster")

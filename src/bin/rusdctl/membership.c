@@ -271,7 +271,7 @@ run_force_new_cluster(int argc, char **argv)
 	member_dir = data_facts(force_data_dir)->data->path;
 	path = ctl_printf("%s/" FORCE_FILE, member_dir);
 	(void) interrupt_fd();
-	puts("If writes may be lost, " SKIP_NOTICE ".");
+	puts("If writes may be lost, " SKIP_NOTICE ".  With N, an upgrade cannot be rolled back.");
 	file = create_request(member_dir, CONTROL_FILE, path);
 	server = data_find_server(force_data_dir);
 	if (server > 0 && kill(server, SIGHUP) == 0)

@@ -2,6 +2,7 @@
 
 test/cluster/epochs.py
 """
+import contextlib
 import shutil
 import signal
 import subprocess
@@ -12,9 +13,11 @@ import pytest
 from cluster import Cluster
 from content import told
 from node import Client, Node, error_of, wait_until
+from opencalls import UNAVAILABLE
 from restorers import archive_up_to_now, begin_archiving
 from skips import KEEP_REVISION, clock_revision, restore_all
 from standbys import Tools, begins, do, killing
+from transports import GrpcCall
 from upgrades import LAST, finish_upgrade, raised, refused_by_its_directory, released
 
 pytestmark = pytest.mark.slow
@@ -204,7 +207,7 @@ def test_switchover(program, ctl, tmp_path, kind):
         with tools.follow([source], [standby], ROOT) as command:
             begins(command)
         if kind != "previous standby":
-            assert "revision of auth store is old" in error_of(stale.hash)[1] and fresh.hash()
+            assert "invalid auth token" in error_of(stale.hash)[1] and fresh.hash()
         done = tools.run([standby], *tools.words([source], standby.directory), "--switch", killing([source]), ROOT)
         assert done.returncode == 0 and ("upgrade is not finished" in done.stderr) == (kind == "previous standby"), done.stderr
         if kind == "previous standby":
@@ -213,7 +216,13 @@ def test_switchover(program, ctl, tmp_path, kind):
         standby.start()
         tokens, stale, fresh = (stale.metadata, fresh.metadata), Client(standby.endpoint), Client(standby.endpoint)
         stale.metadata, fresh.metadata = tokens
-        assert "revision of auth store is old" in error_of(stale.put, b"key", b"stale")[1]
+        # Only this error makes jetcd and Node's client log in again.
+        assert "invalid auth token" in error_of(stale.put, b"key", b"stale")[1]
+        # A stream keeps its token, so it ends instead of leaving later watches of Node's client queued.
+        create = stale.message("WatchRequest", create_request={"key": b"key"})
+        with contextlib.closing(GrpcCall(stale, stale.metadata[0][1], "Watch/Watch", create)) as call:
+            assert call.receive().cancel_reason.endswith("invalid auth token")
+            assert call.receive() is None and call.end[0] == UNAVAILABLE
         header = fresh.put(b"key", b"new").header
         assert header.revision == floor + 1 and epoch < header.raft_term < epoch + 100
         send, answers = fresh.duplex("Watch/Watch")

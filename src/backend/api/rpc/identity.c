@@ -195,12 +195,14 @@ by_jwt(const Rpc *rpc, const Snapshot *snapshot, const AuthState *state, Identit
 	/*
 	 * Without a credential, any change may have been that of the password.  A token from before a
 	 * skip may have been issued, or withdrawn, by a lost history.  A standby learns of its source's
-	 * skip only at the switchover, and until then sees it by the distance.
+	 * skip only at the switchover, and until then sees it by the distance.  Such a token is invalid,
+	 * not old, because only that error makes jetcd and Node's client log in again.
 	 */
-	identity->is_old =
-		claims.revision < state->source_revision &&
-		(claims.credential == 0 || claims.revision < (uint64_t) skip_epoch(rpc->shm) ||
-		 (state->is_standby && state->source_revision - claims.revision > REVISION_SKIP_MIN / 2));
+	identity->is_old = claims.credential == 0 && claims.revision < state->source_revision;
+	if (claims.credential != 0 && claims.revision < state->source_revision &&
+		(claims.revision < (uint64_t) skip_epoch(rpc->shm) ||
+		 (state->is_standby && state->source_revision - claims.revision > REVISION_SKIP_MIN / 2)))
+		return RUSD_INVALID_AUTH_TOKEN;
 	identity->expires = claims.expires;
 	status = look_again(rpc, identity, NULL);
 	if (status != RUSD_OK)

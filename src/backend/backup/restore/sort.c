@@ -15,6 +15,7 @@
 #include "backup/restore/spill.h"
 #include "base/port/fs.h"
 #include "base/port/scratch.h"
+#include "base/utils/heap.h"
 #include "storage/btree/verify.h"
 
 typedef struct StoredItem
@@ -47,7 +48,7 @@ struct Sort
 	size_t pending_count;
 	SortRun *runs;
 	size_t run_count;
-	size_t heap_count; /* the runs with unmerged items come first, and form a min-heap */
+	uint32_t heap_count; /* the runs with unmerged items come first, and form a min-heap */
 	Bytes mapping;
 	SortItem current;
 };
@@ -247,34 +248,14 @@ stored_at(const Sort *sort, uint64_t offset)
 	return (const StoredItem *) (sort->mapping.data + offset);
 }
 
-static void
-swap_runs(Sort *sort, size_t a, size_t b)
-{
-	SortRun run = sort->runs[a];
-
-	sort->runs[a] = sort->runs[b];
-	sort->runs[b] = run;
-}
-
+/* The order is reversed, so that the run with the lowest head is on top. */
 static bool
-run_precedes(const Sort *sort, size_t a, size_t b)
+run_is_later(const Sort *sort, const SortRun *a, const SortRun *b)
 {
-	return compare_items(stored_at(sort, sort->runs[a].head), stored_at(sort, sort->runs[b].head)) <
-		   0;
+	return compare_items(stored_at(sort, a->head), stored_at(sort, b->head)) > 0;
 }
 
-static void
-sort_sift_down(Sort *sort, size_t parent)
-{
-	for (size_t child; (child = 2 * parent + 1) < sort->heap_count; parent = child)
-	{
-		if (child + 1 < sort->heap_count && run_precedes(sort, child + 1, child))
-			child++;
-		if (run_precedes(sort, parent, child))
-			return;
-		swap_runs(sort, parent, child);
-	}
-}
+DEFINE_HEAP(runs, SortRun, const Sort *, run_is_later)
 
 static const SortItem *
 sort_load_current(Sort *sort)
@@ -297,10 +278,12 @@ sort_next(Sort *sort)
 	do
 	{
 		if (top->head == top->last)
-			swap_runs(sort, 0, --sort->heap_count);
+			runs_pop(sort, sort->runs, sort->heap_count--);
 		else
+		{
 			top->head += stored_bytes(stored_at(sort, top->head));
-		sort_sift_down(sort, 0);
+			runs_replace(sort, sort->runs, sort->heap_count, *top);
+		}
 	} while (sort->heap_count > 0 &&
 			 compare_key(stored_at(sort, top->head), &sort->current.key) == 0);
 	return sort_load_current(sort);
@@ -313,12 +296,14 @@ sort_rewind(Sort *sort, const TreeKey *key)
 	sort->heap_count = 0;
 	for (size_t i = 0; i < sort->run_count; i++)
 	{
-		sort->runs[i].head = sort->runs[i].first;
-		if (compare_key(stored_at(sort, sort->runs[i].last), key) >= 0)
-			swap_runs(sort, i, sort->heap_count++);
+		SortRun run = sort->runs[i];
+
+		if (compare_key(stored_at(sort, run.last), key) < 0)
+			continue;
+		run.head = run.first;
+		sort->runs[i] = sort->runs[sort->heap_count];
+		runs_add(sort, sort->runs, sort->heap_count++, run);
 	}
-	for (size_t i = sort->heap_count / 2; i-- > 0;)
-		sort_sift_down(sort, i);
 }
 
 const SortItem *

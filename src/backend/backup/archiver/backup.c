@@ -35,7 +35,6 @@ typedef struct Backup
 	uint64_t end;
 	uint64_t left; /* bytes of the database that are still to come */
 	Snapshot snapshot;
-	bool is_pinned;
 	Export *export;
 	Digest *digest;
 	BackupPause *pause;
@@ -43,14 +42,6 @@ typedef struct Backup
 	uint8_t chunk[CHUNK_BYTES];
 	uint8_t packed[CHUNK_BYTES];
 } Backup;
-
-static void
-unpin(Backup *backup)
-{
-	if (backup->is_pinned)
-		snapshot_unpin(&backup->snapshot);
-	backup->is_pinned = false;
-}
 
 static Status
 measure(Backup *backup)
@@ -169,7 +160,7 @@ write_all(Backup *backup)
 	if (backup->packer != NULL)
 		memcpy(name + strlen(name), PACKED_SUFFIX, sizeof(PACKED_SUFFIX));
 	/* Unpins the snapshot before the sync in archive_queue_add(), which may take long. */
-	unpin(backup);
+	snapshot_unpin(&backup->snapshot);
 	if (status == RUSD_OK && backup->is_snap_db)
 		return snapdb_install(backup->fs, backup->file, backup->snapshot.root.applied_index);
 	return status == RUSD_OK ? archive_queue_add(backup->fs, backup->file, BACKUP_TEMP_NAME, name)
@@ -218,9 +209,8 @@ backup_take(PageAccess *access, FileOps *fs, bool is_snap_db, uint64_t reserve_b
 	status = snapshot_pin(access, &backup->snapshot);
 	if (status == RUSD_OK)
 	{
-		backup->is_pinned = true;
 		status = create_backup_file(backup);
-		unpin(backup);
+		snapshot_unpin(&backup->snapshot);
 	}
 	(void) ZSTD_freeCCtx(backup->packer);
 	free(backup);

@@ -13,6 +13,7 @@
 #include "base/port/smallfile.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "bootstrap/datadir/datadir.h"
 
 /*
@@ -42,14 +43,11 @@ static bool
 parse_done(const char *name, uint64_t *last_index)
 {
 	char part[QUEUE_NAME_BYTES];
-	size_t length = strlen(name);
 	uint64_t first_index;
 
-	if (length >= sizeof(part) || length <= strlen(DONE_SUFFIX) ||
-		strcmp(name + length - strlen(DONE_SUFFIX), DONE_SUFFIX) != 0)
+	if (!text_has_extension(name, DONE_SUFFIX))
 		return false;
-	memcpy(part, name, length - strlen(DONE_SUFFIX));
-	part[length - strlen(DONE_SUFFIX)] = '\0';
+	(void) snprintf(part, sizeof(part), "%.*s", (int) (strlen(name) - strlen(DONE_SUFFIX)), name);
 	return part_parse(part, &first_index, last_index);
 }
 
@@ -84,8 +82,7 @@ archive_queue_open(FileOps *fs)
 
 	if (result < 0 && result != -EEXIST)
 		return fs_status(result);
-	result = fs->list(fs, ARCHIVE_FOLDER, remove_unfinished, fs);
-	return result < 0 ? fs_status(result) : RUSD_OK;
+	return fs_status(fs->list(fs, ARCHIVE_FOLDER, remove_unfinished, fs));
 }
 
 static void
@@ -163,7 +160,7 @@ archive_queue_scan(FileOps *fs, ArchiveQueue *queue)
 	result = fs->list(fs, ARCHIVE_FOLDER, scan_file, &scan);
 	if (result == -ENOENT)
 		return archive_queue_open(fs);
-	return result < 0 ? fs_status(result) : RUSD_OK;
+	return fs_status(result);
 }
 
 Status
@@ -190,7 +187,7 @@ archive_queue_add(FileOps *fs, int file, const char *unfinished, const char *nam
 		result = fs->rename(fs, queue_path(from, unfinished), queue_path(to, name));
 	if (result == 0)
 		result = fs->sync_dir(fs, ARCHIVE_FOLDER);
-	return result < 0 ? fs_status(result) : RUSD_OK;
+	return fs_status(result);
 }
 
 typedef struct MarkerCleanup

@@ -53,13 +53,10 @@ restore_apply(Restore *restore, uint32_t kind, Bytes body, const Bytes *strings,
 	payload = calloc(1, AlignUp(length, 8));
 	if (payload == NULL)
 		return RUSD_NO_MEMORY;
-	end = (uint8_t *) memcpy(payload + sizeof(EntryHeader), body.data, body.length) + body.length;
+	end = mempcpy(payload + sizeof(EntryHeader), body.data, body.length);
 	for (uint32_t i = 0; i < count; i++)
-	{
 		if (strings[i].length > 0)
-			memcpy(end, strings[i].data, strings[i].length);
-		end += strings[i].length;
-	}
+			end = mempcpy(end, strings[i].data, strings[i].length);
 	status = restore_entry(restore, kind, (Bytes){payload, length}, verdict);
 	free(payload);
 	return status;
@@ -149,7 +146,7 @@ Status
 restore_open_log(Restore *restore)
 {
 	EtcdLog *log = &restore->log;
-	uint64_t applied;
+	uint64_t applied = 0;
 	Status status;
 	Bytes value;
 
@@ -159,13 +156,10 @@ restore_open_log(Restore *restore)
 	/* The index of the last entry that the database contains. */
 	status =
 		bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value);
-	applied = 0;
 	if (status == RUSD_OK && !schema_take_number(value, &applied))
-		status = restore_fail(restore, RUSD_DAMAGED,
-							  "the index of the last entry in the database is not a number");
-	else if (status == RUSD_NOT_FOUND)
-		status = RUSD_OK;
-	if (status != RUSD_OK)
+		return restore_fail(restore, RUSD_DAMAGED,
+							"the index of the last entry in the database is not a number");
+	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
 		return status;
 	status = etcdlog_open(log, restore->plan->log_path, applied);
 	return status == RUSD_OK ? status : restore_fail(restore, status, "etcd WAL: %s", log->message);

@@ -25,6 +25,7 @@
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/reason.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
@@ -472,16 +473,10 @@ hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, cha
 	Status status;
 
 	if (plan.log_path != NULL && !read_etcd_directory(path, &plan, etcd))
-	{
-		(void) snprintf(message, message_size, "%s", etcd->message);
-		return RUSD_INVALID;
-	}
+		return status_because(RUSD_INVALID, message, message_size, "%s", etcd->message);
 	status = bolt_open(&file, path);
 	if (status != RUSD_OK)
-	{
-		(void) snprintf(message, message_size, "%s: %s", path, file.message);
-		return status;
-	}
+		return status_because(status, message, message_size, "%s: %s", path, file.message);
 	status = restore_hash(&plan, revision, hash, message, message_size);
 	bolt_close(&file);
 	return status;
@@ -537,11 +532,9 @@ check_exported_member(const Shm *shm, char *message, size_t message_size)
 	if (!node_may_stand_alone(shm, my_fs, message, message_size))
 		return RUSD_INVALID;
 	if (found->last_index == 0)
-	{
-		(void) snprintf(message, message_size,
-						"this member has never received data from its cluster: use another member");
-		return RUSD_NOT_FOUND;
-	}
+		return status_because(
+			RUSD_NOT_FOUND, message, message_size,
+			"this member has never received data from its cluster: use another member");
 	if (!wal_is_only_voter(found))
 		log_warn("other members may have newer data: use the one with the highest last-term, "
 				 "then last-index; entries after commit-index are included",
@@ -576,12 +569,10 @@ replay_member(Shm *shm, Pager *pager, const MemberJob *job, char *message, size_
 	while ((status = applier_step(applier)) == RUSD_OK)
 		;
 	if (status == RUSD_AGAIN && !has_applied_all(shm->positions))
-	{
-		(void) snprintf(message, message_size,
-						"not enough memory to replay the WAL: start the member, stop it with "
-						"SIGTERM, and run this command again");
-		status = RUSD_NO_MEMORY;
-	}
+		status =
+			status_because(RUSD_NO_MEMORY, message, message_size,
+						   "not enough memory to replay the WAL: start the member, stop it with "
+						   "SIGTERM, and run this command again");
 	else if (status == RUSD_AGAIN)
 		status = run_member_job(&access, job);
 	applier_destroy(applier);

@@ -17,6 +17,7 @@
 #include "base/port/crc32c.h"
 #include "base/port/scratch.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "base/utils/progress.h"
 #include "bootstrap/startup/memorylimit.h"
 #include "bootstrap/startup/rlimits.h"
@@ -138,33 +139,37 @@ create_archive_memory(const RestorePlan *plan, ShmLayout *layout, Shm **shm)
 	return status;
 }
 
-/* Creates the frames for all data.  restore_finish() frees them. */
+/* Opens etcd's log, and creates the frames for all data.  restore_finish() frees both. */
 static Status
-restore_begin_memory(Restore *restore, Shm **shm)
+restore_begin_memory(Restore *restore)
 {
 	const RestorePlan *plan = restore->plan;
 	ShmLayout layout = {.slot_count = PROC_ESSENTIAL_COUNT + 1,
 						.wal_buffer_bytes = plan->segment_bytes,
 						.wal_segment_bytes = plan->segment_bytes};
 	bool may_be_large = plan->file->bytes.length > SPILL_AFTER_BYTES || plan->archive != NULL;
+	Shm *shm;
 	Status status;
 
+	restore->message[0] = '\0';
+	if ((status = restore_open_log(restore)) != RUSD_OK)
+		return status;
 	if (plan->scratch != NULL && plan->feed == NULL)
 		spill_begin(plan->file->pager != NULL
 						? (Bytes){0}
 						: (Bytes){plan->file->mapping, plan->file->mapping_bytes});
 	layout.frame_count = frames_for(restore);
-	status = plan->archive != NULL ? create_archive_memory(plan, &layout, shm)
-								   : shm_create(&layout, false, shm);
+	status = plan->archive != NULL ? create_archive_memory(plan, &layout, &shm)
+								   : shm_create(&layout, false, &shm);
 	if (status != RUSD_OK)
 	{
 		rlimits_explain(&layout);
 		return restore_fail(restore, status, "not enough memory for the data");
 	}
-	restore->shm = *shm;
-	slot_occupy(*shm, PROC_APPLIER);
-	memory_limit_lend(*shm);
-	if (plan->scratch != NULL && !spill_frames(*shm, plan->scratch) && may_be_large)
+	restore->shm = shm;
+	slot_occupy(shm, PROC_APPLIER);
+	memory_limit_lend(shm);
+	if (plan->scratch != NULL && !spill_frames(shm, plan->scratch) && may_be_large)
 		log_warn("could not map a temporary file: all data must fit into memory",
 				 LOG_TEXT("path", plan->scratch), LOG_ERRNO(errno));
 	return RUSD_OK;
@@ -545,11 +550,10 @@ add_alarm(Restore *restore, Bytes record, Bytes full)
 static Status
 restore_add_budget(Restore *restore, Bytes key, Bytes entry)
 {
-	const size_t head = strlen(SCHEMA_META_BUDGET);
 	Status verdict;
 	Status status;
 
-	if (key.length < head || memcmp(key.data, SCHEMA_META_BUDGET, head) != 0)
+	if (!bytes_have_prefix(key, SCHEMA_META_BUDGET))
 		return RUSD_OK;
 	if (entry.length < sizeof(EntryBudget))
 		return RUSD_DAMAGED;
@@ -891,23 +895,17 @@ restore_member(FileOps *fs, const RestorePlan *plan, char *message, size_t messa
 	NodeBootstrap nobody = {.cluster_id = plan->founding.cluster_id,
 							.member_id = plan->founding.member_id,
 							.term = plan->founding.term};
-	Shm *shm;
-	Status status;
+	Status status = restore_begin_memory(&restore);
 
-	message[0] = '\0';
-	status = restore_open_log(&restore);
 	if (status == RUSD_OK)
-		status = restore_begin_memory(&restore, &shm);
-	if (status != RUSD_OK)
-		return restore_finish(&restore, status);
-	status = node_start(shm, fs, &nobody, message, message_size);
+		status = node_start(restore.shm, fs, &nobody, message, message_size);
 	if (status == RUSD_OK)
-		status = restore_fill(&restore, shm);
+		status = restore_fill(&restore, restore.shm);
 	/* RUSD_VERSION comes first: no older program may open a checkpoint that it cannot read. */
 	if (status == RUSD_OK)
 		status = version_file_write(fs, store_level(restore.store));
 	if (status == RUSD_OK)
-		status = write_checkpoint(&restore, shm, fs);
+		status = write_checkpoint(&restore, restore.shm, fs);
 	if (status == RUSD_OK)
 		status = repeat_control(fs);
 	if (status == RUSD_OK)
@@ -975,16 +973,10 @@ restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *
 Status
 restore_for_reading(Restore *restore, Snapshot *snapshot)
 {
-	Shm *shm;
-	Status status;
+	Status status = restore_begin_memory(restore);
 
-	restore->message[0] = '\0';
-	status = restore_open_log(restore);
 	if (status == RUSD_OK)
-		status = restore_begin_memory(restore, &shm);
-	if (status != RUSD_OK)
-		return status;
-	status = restore_begin_store(restore, shm);
+		status = restore_begin_store(restore, restore->shm);
 	if (status == RUSD_OK)
 		status = restore_set_level(restore);
 	if (status == RUSD_OK)

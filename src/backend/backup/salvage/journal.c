@@ -12,6 +12,7 @@
 #include "rusd.h"
 
 #include "base/format/entry.h"
+#include "base/utils/array.h"
 #include "salvage_int.h"
 #include "storage/wal/repair.h"
 
@@ -309,10 +310,9 @@ choose_newest_tail(Journal *journal)
 static int
 compare_changes(const void *a, const void *b)
 {
-	uint64_t left = ((const MemberEntry *) a)->change.index;
-	uint64_t right = ((const MemberEntry *) b)->change.index;
+	const MemberEntry *left = a, *right = b;
 
-	return (left > right) - (left < right);
+	return compare_uint64(&left->change.index, &right->change.index);
 }
 
 static void
@@ -367,22 +367,12 @@ measure_voter(const Journal *journal, uint64_t id, uint64_t *holds, uint64_t *ma
 	*may_hold = is_known ? Max(*holds, bound) : UINT64_MAX;
 }
 
-/* Returns the highest value that a majority reaches. */
+/* Returns the highest value that a majority reaches, or 0 without values.  Sorts them. */
 static uint64_t
-majority_value(const uint64_t *values, uint32_t count)
+majority_value(uint64_t *values, uint32_t count)
 {
-	uint64_t result = 0;
-
-	for (uint32_t i = 0; i < count; i++)
-	{
-		uint32_t reached = 0;
-
-		for (uint32_t j = 0; j < count; j++)
-			reached += values[j] >= values[i];
-		if (reached > count / 2)
-			result = Max(result, values[i]);
-	}
-	return result;
+	qsort(values, count, sizeof(*values), compare_uint64);
+	return count > 0 ? values[(count - 1) / 2] : 0;
 }
 
 /* A witness has no WAL, so it counts as a voter that may have acknowledged anything. */

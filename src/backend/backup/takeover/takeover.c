@@ -20,6 +20,7 @@
 #include "base/utils/advice.h"
 #include "base/utils/config.h"
 #include "base/utils/log.h"
+#include "base/utils/reason.h"
 #include "bootstrap/datadir/classify.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/startup/rlimits.h"
@@ -186,16 +187,15 @@ build_winner(FileOps *fs, const TakeoverPaths *paths, const EtcdDirectory *etcd,
 		.origin_salt = crc32c(etcd_members_digest(located), decision->text, strlen(decision->text)),
 		.origin = &decision->origin,
 		.scratch = paths->staging};
-	Status status = RUSD_INVALID;
+	Status status;
 
 	(void) snprintf(path, sizeof(path), "%s/" ETCD_DATABASE, paths->snap);
 	if (decision->term >= TERM_MAX)
-		(void) snprintf(message, message_size, "the Raft term is too high: use `%s`",
-						advice_import(ADVICE_BUFFER, config.data_dir));
-	else if ((status = bolt_open(&file, path)) != RUSD_OK)
-		(void) snprintf(message, message_size, "%s", file.message);
-	if (status != RUSD_OK)
-		return status;
+		return status_because(RUSD_INVALID, message, message_size,
+							  "the Raft term is too high: use `%s`",
+							  advice_import(ADVICE_BUFFER, config.data_dir));
+	if ((status = bolt_open(&file, path)) != RUSD_OK)
+		return status_because(status, message, message_size, "%s", file.message);
 	encode_members(located, decision->index, entries);
 	status = restore_member(fs, &plan, message, message_size);
 	for (uint32_t i = 0; i < etcd->members.count; i++)

@@ -151,6 +151,5 @@ view_open(View *view, const char *data_path, const char *wal_path)
 void
 view_close(View *view)
 {
-	if (view->data != NULL)
-		fs_os_close(view->data);
+	fs_os_close(view->data);
 }

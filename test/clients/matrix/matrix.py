@@ -62,8 +62,9 @@ def test_event(build, name):
 
 
 @pytest.mark.slow
+@pytest.mark.inject
 @pytest.mark.plain
-@pytest.mark.parametrize("name", ["lossy-forcing", "regrant"])
+@pytest.mark.parametrize("name", ["regrant", "lost-response"])
 def test_cheap_cells(server, ctl, name):
     """rusdctl's next renewal would take 20 s, and its locks a whole TTL."""
     actors = [ACTORS["python-etcd3"], dataclasses.replace(ACTORS["rusdctl"], lease=False, locks=())]

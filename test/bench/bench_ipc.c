@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../unit/fixtures/proposals.h"
 #include "base/ipc/latch.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/slot.h"

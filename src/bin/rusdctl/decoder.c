@@ -177,7 +177,7 @@ decoded_kv(char *const *decoder, const Mvccpb__KeyValue *kv)
 		const char *name = table_bytes(kv->key), *text = printable_lines(value);
 
 		copy->key = (ProtobufCBinaryData){strlen(name), (uint8_t *) (uintptr_t) name};
-		value = (Bytes){(const uint8_t *) text, strlen(text)};
+		value = bytes_of_text(text);
 	}
 	else if (ctl.format == OUTPUT_SIMPLE && !ctl.hex && is_decoded)
 		value.length -= ends_line(value);

@@ -23,6 +23,7 @@
 
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/ipc_fixture.h"
+#include "../fixtures/proposals.h"
 
 #define PROPOSALS (UNDER_TSAN ? 3000 : 60000)
 #define LARGEST (PROPOSAL_RING_BYTES * 25 / 8)

@@ -517,7 +517,8 @@ fourth_repair_stops_until_the_reset(void **state)
 	assert_int_equal(restart(f, f->disk, latest, latest), RUSD_OK);
 	/* The repair resumes, and is not counted again. */
 	begin(f, false);
-	assert_true(data_repair_is_begun(f->shm) && data_repair_begin(f->shm));
+	assert_true(atomic_load(&f->shm->segments->data_repair_wanted) != 0);
+	assert_true(data_repair_begin(f->shm));
 	settle(f);
 	assert_int_equal(stored_state(f->disk).body.repaired_at[0], latest);
 }

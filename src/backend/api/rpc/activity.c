@@ -253,9 +253,7 @@ traffic_set_client(Rpc *rpc)
 	TrafficTable *table = &rpc->area->traffic;
 
 	memset(table->client, 0, sizeof(table->client));
-	name_client(rpc->client.address,
-				(Bytes){(const uint8_t *) rpc->client.user, strlen(rpc->client.user)},
-				table->client);
+	name_client(rpc->client.address, bytes_of_text(rpc->client.user), table->client);
 }
 
 /*
@@ -434,7 +432,7 @@ void
 activity_set_protocol(Rpc *rpc, const char *protocol)
 {
 	publish_client_field(rpc, rpc->client.protocol, sizeof(rpc->client.protocol),
-						 (Bytes){(const uint8_t *) protocol, strlen(protocol)});
+						 bytes_of_text(protocol));
 }
 
 /* ---- its requests ---- */

@@ -293,9 +293,7 @@ find_out(RpcCall *call, const Snapshot *snapshot, const AuthState *state, Bytes 
 		(state->is_standby && tokens_kind() == TOKENS_JWT && token_parse(token, &(uint64_t){0}));
 	arena_init(&work, rpc->budget);
 	if (token.data == NULL)
-		status =
-			identity_find_user(snapshot, (Bytes){(const uint8_t *) certified, strlen(certified)},
-							   identity, &work, &user);
+		status = identity_find_user(snapshot, bytes_of_text(certified), identity, &work, &user);
 	else
 		status = identity_copy(&identity->arena, token, &identity->token);
 	if (status == RUSD_OK && token.data != NULL)

@@ -163,9 +163,8 @@ static void
 identify_connection(const Session *session)
 {
 	const char *name = session->rpc->identities.certified;
-	ClientId client = name[0] != '\0'
-						  ? client_of_name((Bytes){(const uint8_t *) name, strlen(name)})
-						  : client_of_origin(session->from->origin);
+	ClientId client = name[0] != '\0' ? client_of_name(bytes_of_text(name))
+									  : client_of_origin(session->from->origin);
 
 	session->rpc->anonymous.client = client;
 	atomic_store_explicit(&my_shm->claims[my_slot].source,

@@ -343,16 +343,6 @@ proposal_accept(Shm *shm, uint32_t slot, const ProposalPiece *piece, uint8_t *bu
 		latch_set(&shm->latches[slot]);
 }
 
-Status
-proposal_take(Shm *shm, uint32_t slot, ProposalPiece *piece, uint8_t *buffer)
-{
-	Status status = proposal_peek(shm, slot, piece);
-
-	if (status == RUSD_OK)
-		proposal_accept(shm, slot, piece, buffer);
-	return status;
-}
-
 void
 proposal_drop_all(Shm *shm, uint32_t slot)
 {

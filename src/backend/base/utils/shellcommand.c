@@ -151,7 +151,7 @@ shell_add_bytes(ShellCommand *command, const char *lead, Bytes data)
 void
 shell_add_text(ShellCommand *command, const char *lead, const char *text)
 {
-	shell_add_bytes(command, lead, (Bytes){(const uint8_t *) text, strlen(text)});
+	shell_add_bytes(command, lead, bytes_of_text(text));
 }
 
 const char *

@@ -12,9 +12,8 @@
  */
 #include "rusd.h"
 
-#include <protobuf-c/protobuf-c.h>
-
 #include "auth.pb-c.h"
+#include "base/format/protobuf.h"
 #include "base/ipc/work.h"
 #include "base/utils/arena.h"
 #include "etcdformat/bolt/schema.h"
@@ -60,12 +59,6 @@ encode_message(const ProtobufCMessage *message, Arena *arena, Bytes *result)
 		return RUSD_MEMORY_EXCEEDED;
 	*result = (Bytes){buffer, protobuf_c_message_pack(message, buffer)};
 	return RUSD_OK;
-}
-
-static ProtobufCBinaryData
-to_protobuf_bytes(Bytes bytes)
-{
-	return (ProtobufCBinaryData){.len = bytes.length, .data = (uint8_t *) (uintptr_t) bytes.data};
 }
 
 static Status
@@ -123,8 +116,8 @@ encode_user(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 		status = names_of_roles(&user, arena, &message.roles);
 	if (status != RUSD_OK)
 		return status;
-	message.name = to_protobuf_bytes(pair->key);
-	message.password = to_protobuf_bytes(user.hash);
+	message.name = field_of(pair->key);
+	message.password = field_of(user.hash);
 	message.n_roles = user.role_count;
 	message.options = &options;
 	options.no_password = user.no_password;
@@ -149,11 +142,11 @@ encode_role(const RecordWalk *walk, Arena *arena, ExportPair *pair)
 	{
 		authpb__permission__init(&permissions[i]);
 		permissions[i].permtype = (Authpb__Permission__Type) role.permissions[i].type;
-		permissions[i].key = to_protobuf_bytes(role.permissions[i].key);
-		permissions[i].range_end = to_protobuf_bytes(role.permissions[i].range_end);
+		permissions[i].key = field_of(role.permissions[i].key);
+		permissions[i].range_end = field_of(role.permissions[i].range_end);
 		message.keypermission[i] = &permissions[i];
 	}
-	message.name = to_protobuf_bytes(pair->key);
+	message.name = field_of(pair->key);
 	message.n_keypermission = role.permission_count;
 	return encode_message(&message.base, arena, &pair->value);
 }
@@ -166,12 +159,6 @@ typedef struct ListBuilder
 	Arena *arena;
 	ExportList *lists; /* one for each bucket */
 } ListBuilder;
-
-static Bytes
-string_bytes(const char *string)
-{
-	return (Bytes){(const uint8_t *) string, strlen(string)};
-}
 
 /* Adds a pair.  Key and value are not copied. */
 static Status
@@ -204,7 +191,7 @@ add_copy(const ListBuilder *lists, SchemaBucket bucket, const char *key, Bytes v
 	if (copy == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	memcpy(copy, value.data, value.length);
-	return add_pair(lists, bucket, string_bytes(key), (Bytes){copy, value.length});
+	return add_pair(lists, bucket, bytes_of_text(key), (Bytes){copy, value.length});
 }
 
 static Status
@@ -329,7 +316,7 @@ add_configuration(const ListBuilder *lists)
 	if (json.buffer == NULL)
 		return RUSD_MEMORY_EXCEEDED;
 	status = compose_configuration(&json, lists->snapshot);
-	return status == RUSD_OK ? add_pair(lists, SCHEMA_META, string_bytes(SCHEMA_META_CONF_STATE),
+	return status == RUSD_OK ? add_pair(lists, SCHEMA_META, bytes_of_text(SCHEMA_META_CONF_STATE),
 										(Bytes){(const uint8_t *) json.buffer, json.length})
 							 : status;
 }
@@ -356,7 +343,7 @@ list_members(const ListBuilder *lists)
 	{
 		status = id_key(lists, id, &key);
 		if (status == RUSD_OK)
-			status = add_pair(lists, SCHEMA_MEMBERS_REMOVED, key, string_bytes(SCHEMA_REMOVED));
+			status = add_pair(lists, SCHEMA_MEMBERS_REMOVED, key, bytes_of_text(SCHEMA_REMOVED));
 		if (status != RUSD_OK)
 			return status;
 	}
@@ -428,10 +415,10 @@ static Status
 list_versions(const ListBuilder *lists)
 {
 	static const char version[] = "3.6.0";
-	Status status = add_copy(lists, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, string_bytes(version));
+	Status status = add_copy(lists, SCHEMA_CLUSTER, SCHEMA_CLUSTER_VERSION, bytes_of_text(version));
 
 	return status == RUSD_OK
-			   ? add_copy(lists, SCHEMA_META, SCHEMA_META_STORAGE, string_bytes(version))
+			   ? add_copy(lists, SCHEMA_META, SCHEMA_META_STORAGE, bytes_of_text(version))
 			   : status;
 }
 
@@ -513,7 +500,7 @@ list_restrictions(const ListBuilder *lists)
 	Status status = auth_export_restrictions(lists->snapshot, lists->arena, &record);
 
 	if (status == RUSD_OK)
-		status = add_pair(lists, SCHEMA_META, string_bytes(SCHEMA_META_RESTRICTIONS), record);
+		status = add_pair(lists, SCHEMA_META, bytes_of_text(SCHEMA_META_RESTRICTIONS), record);
 	return status == RUSD_NOT_FOUND ? RUSD_OK : status;
 }
 

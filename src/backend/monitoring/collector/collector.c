@@ -356,7 +356,7 @@ add_table(FiguresHour *hour, const TrafficTable *now, uint32_t generation, Colle
 	if (now->slowest.checksum != before->slowest.checksum)
 		add_slow(hour, &now->slowest);
 	if (traffic_weight(&sum) != 0)
-		traffic_add(&clients, (Bytes){(const uint8_t *) now->client, strlen(now->client)}, &sum);
+		traffic_add(&clients, bytes_of_text(now->client), &sum);
 	for (uint32_t i = 0; i < TRAFFIC_ROWS; i++)
 	{
 		const TrafficRow *row = &now->prefixes.rows[i];

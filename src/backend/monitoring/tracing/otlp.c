@@ -366,8 +366,8 @@ otlp_finish(OtlpBatch *batch, const char *service, const char *instance)
 	TraceKey name, id;
 	Attributes attributes;
 
-	trace_key_set(&name, (Bytes){(const uint8_t *) service, strlen(service)});
-	trace_key_set(&id, (Bytes){(const uint8_t *) instance, strlen(instance)});
+	trace_key_set(&name, bytes_of_text(service));
+	trace_key_set(&id, bytes_of_text(instance));
 	attributes.count = 0;
 	add_key(&attributes, "service.name", &name);
 	if (id.length > 0)

@@ -183,7 +183,7 @@ http1_header(const NetHttp *http, const char *name)
 	const Http1Head *head = &((const Http1 *) http)->head;
 
 	if (strcmp(name, "host") == 0)
-		return (Bytes){(const uint8_t *) head->host, strlen(head->host)};
+		return bytes_of_text(head->host);
 	return http1_field(head->fields, name);
 }
 

@@ -210,7 +210,7 @@ http1_refuse(Http1 *http1, const char *refusal)
 	/* Send the body even if the request was a HEAD: its method may not be known yet. */
 	http1->keep_alive = http1->no_body = false;
 	http1_answer_answer(http1, atoi(refusal), "Content-Type: text/plain; charset=utf-8\r\n",
-						(Bytes){(const uint8_t *) refusal, strlen(refusal)});
+						bytes_of_text(refusal));
 }
 
 void

@@ -37,16 +37,6 @@
 #define MESSAGE_BYTES ((uint64_t) 1 << 20)
 #define WINDOW_BYTES ((uint64_t) 16 << 20)
 
-static uint8_t *
-put_attribute(uint8_t *at, const char *text)
-{
-	uint32_t length = (uint32_t) strlen(text);
-
-	memcpy(at, &length, sizeof(length));
-	memcpy(at + sizeof(length), text, length);
-	return at + sizeof(length) + length;
-}
-
 Bytes
 member_entry_encode(const EntryMember *member, const char *name, const char *const *urls)
 {
@@ -61,9 +51,9 @@ member_entry_encode(const EntryMember *member, const char *name, const char *con
 	payload = calloc(1, length);
 	Check(payload != NULL);
 	memcpy(payload + sizeof(EntryHeader), &filled, sizeof(filled));
-	at = put_attribute(payload + sizeof(EntryHeader) + sizeof(filled), name);
+	at = member_put_string(payload + sizeof(EntryHeader) + sizeof(filled), name);
 	for (uint32_t i = 0; i < count; i++)
-		at = put_attribute(at, urls[i]);
+		at = member_put_string(at, urls[i]);
 	return (Bytes){payload, length};
 }
 

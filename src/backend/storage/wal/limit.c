@@ -68,9 +68,3 @@ data_repair_end(Shm *shm)
 	if (atomic_exchange(&shm->segments->data_repair_wanted, 0) != 0)
 		latch_set(&shm->latches[PROC_WALWRITER]);
 }
-
-bool
-data_repair_is_begun(const Shm *shm)
-{
-	return atomic_load(&shm->segments->data_repair_wanted) != 0;
-}

@@ -162,7 +162,7 @@ advise_history(const Plan *plan, size_t range, bool deletes_only)
 
 	/* Such a key is more likely a prefix that lacks --prefix. */
 	if (selection.range_end.length == 0 && selection.key.data[selection.key.length - 1] == '/')
-		selection.range_end = as_bytes(prefix_end(as_binary(selection.key)));
+		selection.range_end = bytes_of_data(prefix_end(field_of(selection.key)));
 	return advised_line((Advised){.command = "history",
 								  .selections = &selection,
 								  .selection_count = 1,

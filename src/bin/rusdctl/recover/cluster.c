@@ -98,8 +98,8 @@ read_page(Etcdserverpb__RangeRequest *request, CtlError *error)
 static KeyState
 state_of(const Mvccpb__KeyValue *kv)
 {
-	return (KeyState){.key = as_bytes(kv->key),
-					  .value = as_bytes(kv->value),
+	return (KeyState){.key = bytes_of_data(kv->key),
+					  .value = bytes_of_data(kv->value),
 					  .create_revision = kv->create_revision,
 					  .mod_revision = kv->mod_revision,
 					  .version = kv->version,
@@ -113,7 +113,7 @@ cluster_identify(Plan *plan)
 	CtlError error;
 
 	/* The user may have no permission outside the selection. */
-	request.key = as_binary(plan->ranges[0].key);
+	request.key = field_of(plan->ranges[0].key);
 	request.count_only = true;
 	if (read_page(&request, &error) == NULL)
 		ctl_fail(error.exit_status, "%s", error.text);
@@ -128,7 +128,7 @@ cluster_read(Bytes key, int64_t revision, KeyState *state, const char **error)
 	const Etcdserverpb__RangeResponse *reply;
 	CtlError why;
 
-	request.key = as_binary(key);
+	request.key = field_of(key);
 	request.revision = revision;
 	reply = read_page(&request, &why);
 	if (reply == NULL)
@@ -159,8 +159,8 @@ copy_range(KeyFile *file, const Plan *plan, const RestoreRange *range, int64_t r
 	uint8_t *next_key = NULL;
 	uint64_t done = 0;
 
-	request.key = as_binary(range->key);
-	request.range_end = as_binary(range->range_end);
+	request.key = field_of(range->key);
+	request.range_end = field_of(range->range_end);
 	request.revision = revision;
 	request.limit = PAGE_KEYS_FIRST;
 	for (bool more = true; more;)
@@ -266,7 +266,7 @@ compare_revision(const KeyState *planned)
 	Etcdserverpb__Compare *compare = ctl_alloc(sizeof(*compare));
 
 	etcdserverpb__compare__init(compare);
-	compare->key = as_binary(planned->key);
+	compare->key = field_of(planned->key);
 	compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
 	compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
 	compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
@@ -287,10 +287,10 @@ cluster_write(const Step *steps, size_t count, const char **error)
 	request.success = ctl_alloc(count * sizeof(*request.success));
 	for (size_t i = 0; i < count; i++)
 	{
-		ProtobufCBinaryData value = as_binary(steps[i].after.value);
+		ProtobufCBinaryData value = field_of(steps[i].after.value);
 
 		request.compare[i] = compare_revision(&steps[i].before);
-		request.success[i] = batch_operation(as_binary(steps[i].before.key),
+		request.success[i] = batch_operation(field_of(steps[i].before.key),
 											 key_exists(&steps[i].after) ? &value : NULL);
 	}
 	response = ctl_try(cluster.failover.client, &txn_method, &request.base, &why);

@@ -70,8 +70,8 @@ keyfile_write(KeyFile *file, const KeyState *state)
 	size_t length, used = 0;
 	uint8_t *record;
 
-	message.key = as_binary(state->key);
-	message.value = as_binary(state->value);
+	message.key = field_of(state->key);
+	message.value = field_of(state->value);
 	message.create_revision = state->create_revision;
 	message.mod_revision = state->mod_revision;
 	message.version = state->version;

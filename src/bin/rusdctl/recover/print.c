@@ -43,7 +43,7 @@ begin_item(const char *member, Bytes key)
 		json_print_base64(key.data, key.length);
 	}
 	else
-		fputs(ctl.hex ? table_bytes(as_binary(key)) : quoted(key.data, key.length), stdout);
+		fputs(ctl.hex ? table_bytes(field_of(key)) : quoted(key.data, key.length), stdout);
 	list_has_items = true;
 	ctl_release(mark);
 }

@@ -150,8 +150,8 @@ select_range(Plan *plan, char *argument)
 	key_range(1, &argument, given.prefix || given.all, false, &key, &end);
 	/* In sorted order, a duplicate or a longer prefix follows the range that contains it. */
 	if (plan->range_count == 0 ||
-		!selection_has(&plan->ranges[plan->range_count - 1], as_bytes(key)))
-		plan->ranges[plan->range_count++] = (RestoreRange){as_bytes(key), as_bytes(end)};
+		!selection_has(&plan->ranges[plan->range_count - 1], bytes_of_data(key)))
+		plan->ranges[plan->range_count++] = (RestoreRange){bytes_of_data(key), bytes_of_data(end)};
 }
 
 static void

@@ -12,6 +12,7 @@
 #include "../batch.h"
 #include "../selection.h"
 #include "backup/restore/restore.h"
+#include "base/format/protobuf.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 
@@ -22,18 +23,6 @@ static inline bool
 key_exists(const KeyState *state)
 {
 	return state->version != 0;
-}
-
-static inline ProtobufCBinaryData
-as_binary(Bytes bytes)
-{
-	return (ProtobufCBinaryData){bytes.length, (uint8_t *) (uintptr_t) bytes.data};
-}
-
-static inline Bytes
-as_bytes(ProtobufCBinaryData binary)
-{
-	return (Bytes){binary.data, binary.len};
 }
 
 /* ==== file.c ==== */

@@ -14,12 +14,6 @@
 #include "base/ipc/ring.h"
 #include "health.pb-c.h"
 
-static inline Bytes
-bytes_of_text(const char *text)
-{
-	return (Bytes){(const uint8_t *) text, strlen(text)};
-}
-
 /* ---- txn.c ---- */
 /*
  * Finds the next operation that a transaction has run, and how many keys it has read or deleted.

@@ -177,17 +177,10 @@ extern bool reply_take(ProposalWriter *writer, Reply *reply);
 
 /* ---- raft ---- */
 /*
- * Takes the next piece.  `buffer` has PROPOSAL_PIECE_MAX bytes.  If the ring is in a wrong state,
- * empties it and returns RUSD_INVALID.  Only the lengths are checked; the caller must check
- * everything else.
- */
-extern Status proposal_take(Shm *shm, uint32_t slot, ProposalPiece *piece, uint8_t *buffer);
-
-/*
- * Together these two functions do the same as proposal_take().  proposal_peek() copies only the
- * header, so that the caller can make room for the bytes.  proposal_accept() copies the bytes, or
- * drops them if `buffer` is NULL.  It uses the caller's copy of the header, because the backend may
- * have changed the header in the ring.
+ * proposal_peek() copies only the next piece's header, so that the caller can make room for the bytes.
+ * If the ring is in a wrong state, it empties it and returns RUSD_INVALID.  It checks only the lengths.
+ * proposal_accept() copies the bytes, or drops them if `buffer` is NULL.  It uses the caller's copy of
+ * the header, because the backend may have changed the header in the ring.
  */
 extern Status proposal_peek(Shm *shm, uint32_t slot, ProposalPiece *piece);
 extern void proposal_accept(Shm *shm, uint32_t slot, const ProposalPiece *piece, uint8_t *buffer);

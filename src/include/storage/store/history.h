@@ -47,9 +47,6 @@ typedef struct HistoryRecord
 /* Finds the next record in revision order.  After RUSD_AGAIN, call it again to continue. */
 extern Status history_next(HistoryReader *reader, HistoryRecord *record);
 
-/* Begins the record of one change.  *length becomes the length of the record. */
-extern Status history_begin(ItemEncoder *record, const Snapshot *snapshot, const Change *change,
-							uint64_t *length);
 /* The caller must not ask for more bytes than are left. */
 extern Status history_read(ItemEncoder *record, const Snapshot *snapshot, uint8_t *buffer,
 						   size_t length);

@@ -49,11 +49,9 @@ extern bool repair_limit_is_exceeded(const WalStateBody *body, int64_t reset, ch
 /*
  * For an essential process that is about to repair the data file.  Returns true once the walwriter
  * has durably counted the repair, and then sets raft's latch; call it again until then.  If the
- * limit is exceeded, the walwriter stops the member instead.
+ * limit is exceeded, the walwriter stops the member instead.  A repair counts once, across restarts.
  */
 extern bool data_repair_begin(Shm *shm);
 extern void data_repair_end(Shm *shm);
-/* True from data_repair_begin() to data_repair_end(), across restarts: a repair counts once. */
-extern bool data_repair_is_begun(const Shm *shm);
 
 #endif /* WAL_REPAIR_H */

@@ -1,6 +1,6 @@
 """Every flag and command on archives is drawn by some plan.  The product's own lists say which exist.
 
-test/operator/usage.py
+test/operator/drawn.py
 """
 from __future__ import annotations
 

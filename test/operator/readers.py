@@ -68,6 +68,9 @@ def check_reader(world: World, machine: Machine, template: str, values: dict[str
     source = [remote + "=" + REMOTE, program + "=rclone"] if world.bucket else [directory + "=" + copy]
     done = world.run_ctl([machine], *(each for word in template.split() for each in arguments(word, values)), *source,
                          environment=world.bucket and world.bucket.configure("proof", machine.key, copy))
+    # The writes of a cluster that the archive has refused are given up as advised.
+    if "--to-" not in template and "could not archive here" in done.stdout and "--to-revision " + values["REVISION"] in done.stdout:
+        return check_reader(world, machine, template + " --to-revision=REVISION", values)
     # A rollback of all volumes repeats revisions, and an earlier history may have been lost during a gap.
     if "--to-" in template and "is ambiguous" in done.stdout:
         return done.stdout

@@ -8,7 +8,7 @@
 #include "rusd.h"
 
 #include "api/rpc/decode.h"
-#include "base/format/protobuf.h"
+#include "api/rpc/wire.h"
 #include "base/utils/utf8.h"
 #include "rpc.pb-c.h"
 

@@ -20,7 +20,7 @@
 #include "rusd.h"
 
 #include "api/rpc/decode.h"
-#include "base/format/protobuf.h"
+#include "api/rpc/wire.h"
 #include "base/utils/utf8.h"
 
 /*

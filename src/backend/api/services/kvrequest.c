@@ -6,8 +6,8 @@
  */
 #include "rusd.h"
 
+#include "api/rpc/wire.h"
 #include "api/services/kvrequest.h"
-#include "base/format/protobuf.h"
 
 /* ==== ranges, puts and deletions ==== */
 

@@ -13,7 +13,6 @@
 #include "rusd.h"
 
 #include "auth.pb-c.h"
-#include "base/format/protobuf.h"
 #include "base/ipc/work.h"
 #include "base/utils/arena.h"
 #include "etcdformat/bolt/schema.h"
@@ -102,6 +101,12 @@ names_of_roles(const AuthUser *user, Arena *arena, char ***names)
 		(*names)[i] = name;
 	}
 	return RUSD_OK;
+}
+
+static ProtobufCBinaryData
+field_of(Bytes bytes)
+{
+	return (ProtobufCBinaryData){.len = bytes.length, .data = (uint8_t *) (uintptr_t) bytes.data};
 }
 
 static Status

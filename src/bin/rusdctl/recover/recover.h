@@ -11,8 +11,8 @@
 
 #include "../batch.h"
 #include "../selection.h"
+#include "api/rpc/wire.h"
 #include "backup/restore/restore.h"
-#include "base/format/protobuf.h"
 #include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/record.h"
 

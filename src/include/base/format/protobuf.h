@@ -7,8 +7,6 @@
 #ifndef FORMAT_PROTOBUF_H
 #define FORMAT_PROTOBUF_H
 
-#include <protobuf-c/protobuf-c.h>
-
 #define WIRE_VARINT 0
 #define WIRE_FIXED64 1
 #define WIRE_BYTES 2
@@ -103,18 +101,6 @@ put_bytes_field(uint8_t *at, int number, const void *data, size_t length)
 	if (length != 0)
 		memcpy(at, data, length);
 	return at + length;
-}
-
-static inline Bytes
-bytes_of_data(ProtobufCBinaryData data)
-{
-	return (Bytes){data.data, data.len};
-}
-
-static inline ProtobufCBinaryData
-field_of(Bytes bytes)
-{
-	return (ProtobufCBinaryData){.len = bytes.length, .data = (uint8_t *) (uintptr_t) bytes.data};
 }
 
 #endif /* FORMAT_PROTOBUF_H */

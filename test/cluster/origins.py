@@ -190,4 +190,6 @@ def test_before_startup(program):
 
 def test_witness(build, directory):
     with WitnessServer(build + "/rusd_witness", directory + "/witness") as witness:
-        assert grpc_code(witness.endpoint, FOREIGN) == grpc.StatusCode.PERMISSION_DENIED
+        assert grpc_code(witness.endpoint, FOREIGN) == grpc.StatusCode.UNIMPLEMENTED
+        # A web page can make a gRPC call only after a preflight.
+        assert status_over_http2("http://" + witness.endpoint, FOREIGN, "-X", "OPTIONS") == 415

@@ -136,6 +136,9 @@ def test_first_format(ctl: str, program: str) -> None:
                 found.append([ask(ctl, server, *prefix)[name] for name in ("groups", "clients") for prefix in ([], ["k/"])])
                 server.stop()
             check(not server.logged("statistics"), "the conversion warns")
+    # The test's own requests add time to their client, once the collector has taken them.
+    for row in (row for lists in found for rows in lists for row in rows if row.get("name") == "127.0.0.1"):
+        row.pop("time_ns", None)
     assert found == found[:1] * 4 and all(any("writes" in size for size in sizes) for sizes in found[0])
 
 

@@ -40,17 +40,16 @@ typedef struct Lister
 static Status
 decode_event(Bytes framed, KeyChange *change)
 {
-	RecordField event, field;
+	RecordField event, fields[EVENT_PREVIOUS + 1];
 	Status status = record_next(&framed, &event);
 
-	while (status == RUSD_OK && (status = record_next(&event.bytes, &field)) == RUSD_OK)
-	{
-		if (field.number == EVENT_KV)
-			status = record_key_value(field.bytes, &change->kv);
-		else if (field.number == EVENT_PREVIOUS)
-			status = record_key_value(field.bytes, &change->previous);
-	}
-	return status == RUSD_END ? RUSD_OK : status;
+	if (status == RUSD_OK)
+		status = record_fields(event.bytes, fields, lengthof(fields));
+	if (status == RUSD_OK)
+		status = record_key_value(fields[EVENT_KV].bytes, &change->kv);
+	if (status == RUSD_OK)
+		status = record_key_value(fields[EVENT_PREVIOUS].bytes, &change->previous);
+	return status;
 }
 
 /* `point_ms` is the time of the first point after the revision, or 0 if there is none. */

@@ -346,18 +346,6 @@ restore_users_add_role(Restore *restore, Bytes name, Bytes record)
 	return status == RUSD_END ? RUSD_OK : status;
 }
 
-/* The record is an authpb.UserAddOptions with the field no_password. */
-static Status
-restore_users_read_options(Bytes record, bool *no_password)
-{
-	RecordField field;
-	Status status;
-
-	while ((status = record_next(&record, &field)) == RUSD_OK)
-		*no_password |= field.number == 1 && field.value != 0;
-	return status == RUSD_END ? RUSD_OK : status;
-}
-
 /*
  * The record is an authpb.User with the fields name, password, roles and options.  It is read
  * twice, because only a user that exists can get roles.
@@ -365,21 +353,15 @@ restore_users_read_options(Bytes record, bool *no_password)
 static Status
 restore_users_add_user(Restore *restore, Bytes name, Bytes record)
 {
-	Bytes strings[3] = {name};
-	bool no_password = false;
-	Bytes rest = record;
-	RecordField field;
-	Status status = RUSD_OK;
+	RecordField user[5], field;
+	RecordField options[2]; /* an authpb.UserAddOptions with the field no_password */
+	Status status = record_fields(record, user, lengthof(user));
 
-	while (status == RUSD_OK && (status = record_next(&rest, &field)) == RUSD_OK)
-	{
-		if (field.number == 2)
-			strings[1] = field.bytes;
-		else if (field.number == 4)
-			status = restore_users_read_options(field.bytes, &no_password);
-	}
-	if (status == RUSD_END)
-		status = restore_users_change(restore, AUTH_USER_ADD, no_password, strings);
+	if (status == RUSD_OK)
+		status = record_fields(user[4].bytes, options, lengthof(options));
+	if (status == RUSD_OK)
+		status = restore_users_change(restore, AUTH_USER_ADD, options[1].value != 0,
+									  (Bytes[3]){name, user[2].bytes});
 	while (status == RUSD_OK && (status = record_next(&record, &field)) == RUSD_OK)
 	{
 		if (field.number == 3)
@@ -526,21 +508,16 @@ static Status
 add_alarm(Restore *restore, Bytes record, Bytes full)
 {
 	EntryAlarm alarm = {.action = ALARM_ACTIVATE};
-	RecordField field;
+	RecordField fields[3];
 	Status verdict;
 	Status status;
 
 	if (full.length == sizeof(EntryFull))
 		return restore_apply(restore, ENTRY_FULL, full, NULL, 0, &verdict);
-	while ((status = record_next(&record, &field)) == RUSD_OK)
-	{
-		if (field.number == 1)
-			alarm.member_id = field.value;
-		else if (field.number == 2)
-			alarm.alarm = (uint32_t) field.value;
-	}
-	if (status != RUSD_END)
+	if ((status = record_fields(record, fields, lengthof(fields))) != RUSD_OK)
 		return restore_fail(restore, status, "an alarm is corrupt");
+	alarm.member_id = fields[1].value;
+	alarm.alarm = (uint32_t) fields[2].value;
 	status = restore_apply(restore, ENTRY_ALARM, (Bytes){(const uint8_t *) &alarm, sizeof(alarm)},
 						   NULL, 0, &verdict);
 	return status == RUSD_OK ? verdict : status;

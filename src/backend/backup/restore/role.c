@@ -36,24 +36,15 @@ merge_types(int32_t one, int32_t other)
 	return grants_access(one) ? TYPE_READWRITE : other;
 }
 
-/* The record is an authpb.Permission. */
+/* The record is an authpb.Permission with the fields permType, key and range_end. */
 static Status
 read_permission(Bytes record, RolePermission *permission)
 {
-	RecordField field;
-	Status status;
+	RecordField fields[4];
+	Status status = record_fields(record, fields, lengthof(fields));
 
-	*permission = (RolePermission){.type = TYPE_READ};
-	while ((status = record_next(&record, &field)) == RUSD_OK)
-	{
-		if (field.number == 1)
-			permission->type = (int32_t) field.value;
-		else if (field.number == 2)
-			permission->key = field.bytes;
-		else if (field.number == 3)
-			permission->range_end = field.bytes;
-	}
-	return status == RUSD_END ? RUSD_OK : status;
+	*permission = (RolePermission){(int32_t) fields[1].value, fields[2].bytes, fields[3].bytes};
+	return status;
 }
 
 Status

@@ -80,6 +80,19 @@ record_next(Bytes *rest, RecordField *field)
 }
 
 Status
+record_fields(Bytes record, RecordField *fields, size_t count)
+{
+	RecordField field;
+	Status status;
+
+	memset(fields, 0, count * sizeof(*fields));
+	while ((status = record_next(&record, &field)) == RUSD_OK)
+		if (field.number < count)
+			fields[field.number] = field;
+	return status == RUSD_END ? RUSD_OK : status;
+}
+
+Status
 record_key_value(Bytes record, RecordKeyValue *result)
 {
 	RecordField field;

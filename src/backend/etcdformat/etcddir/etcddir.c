@@ -340,31 +340,20 @@ find_writes(EtcdDirectory *directory, const EtcdLog *log, V2Keys *keys)
 	directory->has_writes |= key != NULL || directory->revision > 1 || log->state > 0;
 }
 
-/* Sets numbers[n] to field n of a protobuf message. */
-static void
-read_numbers(Bytes message, uint64_t numbers[4])
-{
-	RecordField field;
-
-	memset(numbers, 0, 4 * sizeof(*numbers));
-	while (record_next(&message, &field) == RUSD_OK)
-		if (field.number < 4)
-			numbers[field.number] = field.value;
-}
-
 /* Is a CORRUPT alarm for this member ID active at the end of the Raft log? */
 static bool
 has_alarm_for(const EtcdDirectory *directory, const EtcdLog *log, BoltFile *file, uint64_t id)
 {
 	bool is_active = false;
-	uint64_t numbers[4];
+	RecordField alarm[4];
 	BoltCursor cursor;
 
 	for (Status status = bolt_first_of(&cursor, file, schema_bucket_names[SCHEMA_ALARM]);
 		 status == RUSD_OK; status = bolt_next(&cursor))
 	{
-		read_numbers(cursor.key, numbers); /* AlarmMember: memberID, alarm */
-		is_active |= numbers[1] == id && numbers[2] == ALARM_CORRUPT;
+		/* AlarmMember: memberID, alarm */
+		(void) record_fields(cursor.key, alarm, lengthof(alarm));
+		is_active |= alarm[1].value == id && alarm[2].value == ALARM_CORRUPT;
 	}
 	for (size_t i = 0; i < log->count && log->entries[i].index <= directory->last_index; i++)
 	{
@@ -378,9 +367,11 @@ has_alarm_for(const EtcdDirectory *directory, const EtcdLog *log, BoltFile *file
 		{
 			if (field.number != FIELD_ALARM)
 				continue;
-			read_numbers(field.bytes, numbers); /* AlarmRequest: action, memberID, alarm */
-			if (numbers[1] != ALARM_GET && numbers[2] == id && numbers[3] == ALARM_CORRUPT)
-				is_active = numbers[1] == ALARM_ACTIVATE;
+			/* AlarmRequest: action, memberID, alarm */
+			(void) record_fields(field.bytes, alarm, lengthof(alarm));
+			if (alarm[1].value != ALARM_GET && alarm[2].value == id &&
+				alarm[3].value == ALARM_CORRUPT)
+				is_active = alarm[1].value == ALARM_ACTIVATE;
 		}
 	}
 	return is_active;

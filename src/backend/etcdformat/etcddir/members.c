@@ -30,14 +30,7 @@ typedef struct Fields
 static bool
 read_fields(Bytes message, Fields *fields)
 {
-	RecordField field;
-	Status status;
-
-	memset(fields, 0, sizeof(*fields));
-	while ((status = record_next(&message, &field)) == RUSD_OK)
-		if (field.number < lengthof(fields->of))
-			fields->of[field.number] = field;
-	return status == RUSD_END;
+	return record_fields(message, fields->of, lengthof(fields->of)) == RUSD_OK;
 }
 
 static json_t *

@@ -73,17 +73,6 @@ v2_keys_load(V2Keys *keys, const json_t *node)
 		v2_keys_load(keys, json_object_iter_value(at));
 }
 
-static void
-read_request(Bytes message, RecordField fields[V2_FIELD_COUNT])
-{
-	RecordField field;
-
-	memset(fields, 0, V2_FIELD_COUNT * sizeof(*fields));
-	while (record_next(&message, &field) == RUSD_OK)
-		if (field.number < V2_FIELD_COUNT)
-			fields[field.number] = field;
-}
-
 static bool
 is_write(const RecordField *request)
 {
@@ -99,10 +88,10 @@ v2_keys_apply(V2Keys *keys, Bytes entry)
 	Bytes name;
 	char *path;
 
-	read_request(entry, request);
+	(void) record_fields(entry, request, V2_FIELD_COUNT);
 	/* An InternalRaftRequest has a v2 request in the field where a bare one has its method. */
 	if (!is_write(request))
-		read_request(request[V2_METHOD].bytes, request);
+		(void) record_fields(request[V2_METHOD].bytes, request, V2_FIELD_COUNT);
 	name = request[V2_PATH].bytes;
 	if (!is_write(request) || name.length == 0)
 		return;

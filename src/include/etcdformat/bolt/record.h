@@ -18,6 +18,8 @@ typedef struct RecordField
  * Reads the next field, and removes it from the front of *rest.  Returns RUSD_END if there is none.
  */
 extern Status record_next(Bytes *rest, RecordField *field);
+/* Sets fields[n] to the last field with the number n, or to zeros, for each n below `count`. */
+extern Status record_fields(Bytes record, RecordField *fields, size_t count);
 
 /* An mvccpb.KeyValue.  A tombstone has only the key. */
 typedef struct RecordKeyValue

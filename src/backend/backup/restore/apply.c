@@ -140,31 +140,6 @@ restore_log(Restore *restore)
 	return status;
 }
 
-/* ---- opening ---- */
-
-Status
-restore_open_log(Restore *restore)
-{
-	EtcdLog *log = &restore->log;
-	uint64_t applied = 0;
-	Status status;
-	Bytes value;
-
-	etcdlog_begin(log, 0);
-	if (restore->plan->log_path == NULL)
-		return RUSD_OK;
-	/* The index of the last entry that the database contains. */
-	status =
-		bolt_find(restore->plan->file, schema_bucket_names[SCHEMA_META], SCHEMA_META_INDEX, &value);
-	if (status == RUSD_OK && !schema_take_number(value, &applied))
-		return restore_fail(restore, RUSD_DAMAGED,
-							"the index of the last entry in the database is not a number");
-	if (status != RUSD_OK && status != RUSD_NOT_FOUND)
-		return status;
-	status = etcdlog_open(log, restore->plan->log_path, applied);
-	return status == RUSD_OK ? status : restore_fail(restore, status, "etcd WAL: %s", log->message);
-}
-
 /* ==== the archived log ==== */
 
 /*
@@ -418,27 +393,20 @@ apply_archive(Replay *replay)
 	return RUSD_OK;
 }
 
-bool
-restore_place(BoltFile *file, uint64_t *index, uint64_t *cluster_id)
-{
-	*index = backup_meta_number(file, SCHEMA_META_INDEX, UINT64_MAX);
-	*cluster_id = backup_meta_number(file, SCHEMA_META_CLUSTER, UINT64_MAX);
-	return *index != UINT64_MAX && *cluster_id != UINT64_MAX;
-}
-
 Status
 restore_replay(Restore *restore)
 {
 	static const EntryHeader nothing;
 	RestoreFeed *feed = restore->plan->feed;
 	Replay *replay;
-	uint64_t cluster_id;
 	Status verdict;
 	Status status;
 
 	if (feed != NULL && feed->fill != NULL)
 		restore->index = feed->root.applied_index;
-	else if (!restore_place(restore->plan->file, &restore->index, &cluster_id))
+	else
+		restore->index = backup_meta_number(restore->plan->file, SCHEMA_META_INDEX, UINT64_MAX);
+	if (restore->index == UINT64_MAX)
 		return RUSD_DAMAGED;
 	/*
 	 * Applies an empty entry with the index of the backup's last entry.  The store then accepts the

@@ -147,8 +147,7 @@ begin_listing(Lister *lister)
 	store_import_snapshot(lister->restore.store, &snapshot);
 	first = changes_begin(&snapshot);
 	listing->backup_revision = snapshot.root.revision;
-	if (!restore_place(plan->file, &(uint64_t){0}, &listing->cluster_id))
-		listing->cluster_id = 0;
+	listing->cluster_id = backup_meta_number(plan->file, SCHEMA_META_CLUSTER, 0);
 	if (listing->needs_all && first - 1 > listed)
 		return restore_fail(
 			&lister->restore, RUSD_COMPACTED,

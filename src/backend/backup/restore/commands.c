@@ -346,6 +346,7 @@ read_etcd_directory(const char *path, RestorePlan *plan, EtcdDirectory *etcd)
 	if (!etcddir_lock(etcd, snap, plan->log_path, false) ||
 		!etcddir_read(etcd, snap, plan->log_path) || !etcddir_check_v2(etcd))
 		return false;
+	plan->log_applied = etcd->applied;
 	plan->log_end = etcd->last_index;
 	plan->log_committed = etcd->committed;
 	plan->skips &= etcddir_is_restored(etcd);

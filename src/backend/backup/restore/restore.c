@@ -152,8 +152,9 @@ restore_begin_memory(Restore *restore)
 	Status status;
 
 	restore->message[0] = '\0';
-	if ((status = restore_open_log(restore)) != RUSD_OK)
-		return status;
+	if (plan->log_path != NULL &&
+		(status = etcdlog_open(&restore->log, plan->log_path, plan->log_applied)) != RUSD_OK)
+		return restore_fail(restore, status, "etcd WAL: %s", restore->log.message);
 	if (plan->scratch != NULL && plan->feed == NULL)
 		spill_begin(plan->file->pager != NULL
 						? (Bytes){0}
@@ -1017,8 +1018,7 @@ restore_extract(const RestorePlan *plan, KeyExtract *extract, char *message, siz
 
 	if (status != RUSD_OK)
 		return restore_finish(&restore, status);
-	if (!restore_place(plan->file, &(uint64_t){0}, &extract->cluster_id))
-		extract->cluster_id = 0;
+	extract->cluster_id = backup_meta_number(plan->file, SCHEMA_META_CLUSTER, 0);
 	if (extract->revision == 0)
 		extract->revision = snapshot.root.revision;
 	if (extract->revision > snapshot.root.revision || extract->revision < snapshot.root.compacted)

@@ -51,10 +51,6 @@ extern Status restore_apply(Restore *restore, uint32_t kind, Bytes body, const B
 							uint32_t count, Status *verdict);
 /* Imports all key versions of the file.  Its leases must be in the store. */
 extern Status restore_keys(Restore *restore);
-/*
- * Opens the log at the first entry that the file does not contain.  The caller closes restore->log.
- */
-extern Status restore_open_log(Restore *restore);
 /* Applies the entries of the log up to plan->log_committed. */
 extern Status restore_log(Restore *restore);
 /* Applies the archived log up to the user's target, after all of the file is in the store. */

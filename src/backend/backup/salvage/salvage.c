@@ -17,6 +17,7 @@
 #include "base/utils/progress.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/lineagefile.h"
+#include "etcdformat/bolt/schema.h"
 #include "salvage_int.h"
 #include "storage/store/system.h"
 
@@ -437,14 +438,17 @@ static Status
 open_backup(Salvage *salvage, Base *base)
 {
 	Archive *archive = salvage->archive;
+	BoltFile *file = &archive->backup.bolt;
 	char path[PATH_MAX + PART_NAME_BYTES];
-	uint64_t index = 0;
 	uint64_t cluster_id = 0;
 	Status status = archive_open_backup(archive, base->backup);
 
 	(void) snprintf(path, sizeof(path), "%s/%s", archive->location, archive->backup.name);
+	if (status == RUSD_OK)
+		cluster_id = backup_meta_number(file, SCHEMA_META_CLUSTER, UINT64_MAX);
 	if (status == RUSD_OK &&
-		(!restore_place(&archive->backup.bolt, &index, &cluster_id) || index != base->index))
+		(cluster_id == UINT64_MAX ||
+		 backup_meta_number(file, SCHEMA_META_INDEX, UINT64_MAX) != base->index))
 		status = archive->backup.status != RUSD_OK ? archive->backup.status : RUSD_DAMAGED;
 	if (status != RUSD_OK)
 	{

@@ -67,6 +67,7 @@ typedef struct RestorePlan
 	RestoreFeed *feed;         /* replaces the archive; NULL: none */
 	/* The directory for a temporary file.  NULL: the store is built in memory. */
 	const char *scratch;
+	uint64_t log_applied;   /* the last entry of etcd's that the file contains */
 	uint64_t log_end;       /* the last entry of etcd's Raft log */
 	uint64_t log_committed; /* entries up to here are applied; later ones must not change data */
 	uint64_t base_index;    /* the founding entries follow this index */
@@ -75,12 +76,6 @@ typedef struct RestorePlan
 	/* Set by an automatic restore.  It is completed, and stored in the new member. */
 	RestoredRecord *automatic;
 } RestorePlan;
-
-/*
- * Finds the index of the last entry that the file contains, and the cluster whose log has that
- * entry.  Returns false if the file does not say.
- */
-extern bool restore_place(BoltFile *file, uint64_t *index, uint64_t *cluster_id);
 
 /*
  * Makes a member in an empty directory.  Each member that the founding entries name can be made

@@ -75,12 +75,8 @@ typedef struct Salvage
 static bool
 read_lineage(Checkpoint *checkpoint, RootHistory *lineage)
 {
-	TreeCell cell;
-
-	return system_find(&checkpoint->snapshot, "history", (Bytes){0}, &cell) == RUSD_OK &&
-		   cell.value_length == sizeof(*lineage) &&
-		   tree_read_value(&checkpoint->access, &cell, 0, lineage, sizeof(*lineage),
-						   &(TreeHint){0}) == RUSD_OK;
+	return system_read_fixed(&checkpoint->snapshot, "history", lineage, sizeof(*lineage)) ==
+		   RUSD_OK;
 }
 
 static const Voter *

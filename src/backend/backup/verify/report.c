@@ -30,39 +30,22 @@ report_copy(const void *data, size_t length)
 	return length > 0 ? memcpy(copy, data, length) : copy;
 }
 
-printf_like(2, 0) static void report_add(Finding finding, const char *format, va_list arguments)
+void
+report_finding(Finding finding, const char *format, ...)
 {
 	char message[1024];
+	va_list arguments;
 
 	Assert(finding.kind <= FINDING_ERROR && finding.scope <= SCOPE_ENTRIES);
+	va_start(arguments, format);
 	(void) vsnprintf(message, sizeof(message), format, arguments);
+	va_end(arguments);
 	finding.message = report_copy(message, strlen(message));
 	finding.file = finding.file != NULL ? report_copy(finding.file, strlen(finding.file)) : "";
 	finding.key.data = report_copy(finding.key.data, finding.key.length);
 	finding.range_end.data = report_copy(finding.range_end.data, finding.range_end.length);
 	*(Finding *) array_append(&findings.items, &findings.count, sizeof(finding)) = finding;
 	findings.has[finding.kind] = true;
-}
-
-void
-report_finding(Finding finding, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	report_add(finding, format, arguments);
-	va_end(arguments);
-}
-
-Status
-report_error(const char *file, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	report_add((Finding){.kind = FINDING_ERROR, .file = file}, format, arguments);
-	va_end(arguments);
-	return RUSD_INVALID;
 }
 
 Findings *

@@ -23,7 +23,8 @@ extern const Findings *verify_member(const char *path, const char *wal_path);
 /* ---- report.c: the findings of this process ---- */
 extern void report_finding(Finding finding, const char *format, ...) printf_like(2, 3);
 /* Reports why the command fails, and returns RUSD_INVALID. */
-extern Status report_error(const char *file, const char *format, ...) printf_like(2, 3);
+#define report_error(path, ...)                                                                    \
+	(report_finding((Finding){.kind = FINDING_ERROR, .file = (path)}, __VA_ARGS__), RUSD_INVALID)
 /* Adds an error if `status` is one and none was reported, and returns all findings. */
 extern Findings *report_end(Status status, int64_t revision, uint64_t index);
 /* Adds a zeroed item to a malloc'ed array, and returns it.  Ends the process without memory. */

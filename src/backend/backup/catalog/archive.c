@@ -8,15 +8,15 @@
  */
 #include "rusd.h"
 
-#include <time.h>
-
 #include "archive_int.h"
 #include "backup/catalog/lineage.h"
 #include "backup/catalog/summary.h"
 #include "etcdformat/bolt/schema.h"
 #include "storage_int.h"
 
-#define CHOOSE(directory) archive_advise_choice(ADVICE_BUFFER, archive, directory)
+#define CHOOSE(directory)                                                                          \
+	advice_choose(ADVICE_BUFFER, archive->catalog->storage->program,                               \
+				  archive->catalog->storage->path, directory)
 /* The space for the description of a directory in a message. */
 #define CHOICE_BYTES 100
 #define GIVE_UP_OTHERS "to give up all other writes, run"
@@ -342,7 +342,7 @@ archive_advise_choices(Archive *archive, const char *lead)
 		Archive reader = {.catalog = catalog};
 		const char *command = CHOOSE(advised_name(archive, history).name);
 		size_t size = strlen(lead) + strlen(command) + CHOICE_BYTES;
-		char time[24];
+		char time[INSTANT_TEXT_SIZE];
 
 		if (history->token != catalog->token || (has_current && !history->is_current) ||
 			(source = lineage_stand_in(catalog, history)) == NULL)
@@ -352,11 +352,9 @@ archive_advise_choices(Archive *archive, const char *lead)
 		if (archive_enter(&reader, source->name) == RUSD_OK)
 			(void) archive_read_end(&reader);
 		archive_close(&reader);
-		(void) strftime(
-			time, sizeof(time), "%FT%TZ",
-			gmtime_r(&(time_t){(time_t) (source->stored_ns / 1000000000)}, &(struct tm){0}));
 		end += snprintf(end, size, "%s `%s` (revision %" PRId64 ", %s)", lead, command,
-						reader.highest_revision, time);
+						reader.highest_revision,
+						instant_format(time, source->stored_ns / NS_PER_S * 1000));
 		lead = " or";
 	}
 }

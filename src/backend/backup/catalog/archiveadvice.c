@@ -9,14 +9,6 @@
 #include "archive_int.h"
 
 const char *
-archive_advise_choice(char buffer[ADVICE_BYTES], const Archive *archive, const char *directory)
-{
-	const Storage *storage = archive->catalog->storage;
-
-	return advice_choose(buffer, storage->program, storage->path, directory);
-}
-
-const char *
 archive_advise_command(char buffer[ADVICE_BYTES], const Archive *archive, const char *directory,
 					   int64_t revision)
 {

@@ -170,33 +170,26 @@ backup_meta_number(BoltFile *file, const char *name, uint64_t absent)
 }
 
 uint64_t
-archive_peek_term(Archive *archive, const ArchivedFile *file)
+archive_peek_term_in(Storage *storage, const char *directory, const ArchivedFile *file)
 {
+	Archive archive = {.catalog = &(Catalog){.storage = storage}};
 	char name[STORED_NAME_BYTES];
 	PartHeader header;
 	uint64_t term = 0;
 
+	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
 	if (file->is_backup)
 	{
-		if (archive_peek_backup(archive, file))
-			term = backup_meta_number(&archive->backup.bolt, SCHEMA_META_TERM, 0);
-		archive_close_backup(archive);
+		if (archive_peek_backup(&archive, file))
+			term = backup_meta_number(&archive.backup.bolt, SCHEMA_META_TERM, 0);
+		archive_close_backup(&archive);
 	}
 	/* A listing without details has no size to validate the header against. */
-	else if (archive_read(archive, archived_stored_name(file, name), 0, sizeof(header), &header) ==
+	else if (archive_read(&archive, archived_stored_name(file, name), 0, sizeof(header), &header) ==
 				 RUSD_OK &&
 			 part_validate_header(&header, sizeof(header) + header.records_bytes) == NULL)
 		term = term_untagged(header.last_term);
 	return term;
-}
-
-uint64_t
-archive_peek_term_in(Storage *storage, const char *directory, const ArchivedFile *file)
-{
-	Archive archive = {.catalog = &(Catalog){.storage = storage}};
-
-	(void) snprintf(archive.history, sizeof(archive.history), "%s", directory);
-	return archive_peek_term(&archive, file);
 }
 
 /* ---- the first pass ---- */

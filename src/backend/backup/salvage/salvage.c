@@ -312,7 +312,8 @@ open_archive(Salvage *salvage)
 	backup = archived_newest_backup(&archive->listed);
 	if (backup != NULL && backup->last_index <= salvage->shared_index)
 		salvage->journal.backup =
-			(LogPosition){archive_peek_term(archive, backup), backup->last_index};
+			(LogPosition){archive_peek_term_in(archive->catalog->storage, archive->history, backup),
+						  backup->last_index};
 	return RUSD_OK;
 }
 

@@ -141,7 +141,8 @@ extern Status archive_replay(Archive *archive, ArchiveApply *apply, void *arg);
 /* ---- backupfile.c ---- */
 
 /* Reads the election term of a file's last entry, without verifying the whole file.  0: unreadable. */
-extern uint64_t archive_peek_term(Archive *archive, const ArchivedFile *file);
+extern uint64_t archive_peek_term_in(Storage *storage, const char *directory,
+									 const ArchivedFile *file);
 extern uint64_t backup_meta_number(BoltFile *file, const char *name, uint64_t absent);
 /* Verifies the digest, and opens archive->backup in place of the previous one. */
 extern Status archive_open_backup(Archive *archive, const ArchivedFile *file);

@@ -276,19 +276,20 @@ remove_unmoved_wal(int member)
 	return true;
 }
 
-/* etcd's database takes the place of rusd's snapshot. */
+/* Removes one name if it exists, and syncs its directory.  `flags` are those of unlinkat(). */
 static bool
-remove_snapdb_files(int snap)
+remove_durably(const char *path, const char *name, int flags, const char *message)
 {
-	return (unlinkat(snap, strchr(SNAPDB_NEXT, '/') + 1, 0) == 0 || errno == ENOENT) &&
-		   (unlinkat(snap, strchr(SNAPDB_RECEIPT, '/') + 1, 0) == 0 || errno == ENOENT);
-}
+	int directory = open_below(path, ".", O_RDONLY | O_DIRECTORY);
+	bool good;
 
-/* A node that was killed has left this file. */
-static bool
-remove_pid_file(int data)
-{
-	return unlinkat(data, DATADIR_PID_FILE, 0) == 0 || errno == ENOENT;
+	INJECT("takeover-undo");
+	good = (directory >= 0 && (unlinkat(directory, name, flags) == 0 || errno == ENOENT) &&
+			fs_sync_directory(directory) == 0) ||
+		   takeover_failed(message, path);
+	if (directory >= 0)
+		close(directory);
+	return good;
 }
 
 static bool
@@ -309,25 +310,11 @@ put_back(int directory)
 }
 
 static bool
-remove_fence(int wal)
-{
-	INJECT("takeover-undo");
-	return unlinkat(wal, ETCDLOG_FENCE, AT_REMOVEDIR) == 0 || errno == ENOENT;
-}
-
-static bool
 create_undo_marker(int member)
 {
 	int file = fs_create(member, DATADIR_UNDOING, O_WRONLY);
 
 	return file >= 0 && close(file) == 0;
-}
-
-static bool
-remove_undo_marker(int member)
-{
-	INJECT("takeover-undo");
-	return unlinkat(member, DATADIR_UNDOING, 0) == 0;
 }
 
 /* rusd's data is deleted only if etcd's can be read. */
@@ -362,14 +349,17 @@ undo_finish(TakeoverPaths *paths)
 	return takeover_remove_staging(paths) &&
 		   (fs_each(AT_FDCWD, paths->member, remove_own, paths->member) ||
 			takeover_failed(removing, paths->member)) &&
-		   in_directory(config.data_dir, remove_pid_file, removing) &&
+		   /* A node that was killed has left this file. */
+		   remove_durably(config.data_dir, DATADIR_PID_FILE, 0, removing) &&
 		   in_directory(paths->member, remove_unmoved_wal, removing) &&
 		   in_directory(paths->wal, remove_own_wal, removing) &&
-		   in_directory(paths->snap, remove_snapdb_files, removing) &&
+		   /* etcd's database takes the place of rusd's snapshot. */
+		   remove_durably(paths->snap, strchr(SNAPDB_NEXT, '/') + 1, 0, removing) &&
+		   remove_durably(paths->snap, strchr(SNAPDB_RECEIPT, '/') + 1, 0, removing) &&
 		   in_directory(paths->snap, put_back, restoring) &&
 		   in_directory(paths->wal, put_back, restoring) &&
-		   in_directory(paths->wal, remove_fence, "could not remove the fence") &&
-		   in_directory(paths->member, remove_undo_marker, "could not remove " DATADIR_UNDOING);
+		   remove_durably(paths->wal, ETCDLOG_FENCE, AT_REMOVEDIR, "could not remove the fence") &&
+		   remove_durably(paths->member, DATADIR_UNDOING, 0, "could not remove " DATADIR_UNDOING);
 }
 
 static bool

@@ -7,8 +7,6 @@
  */
 #include "rusd.h"
 
-#include <stdarg.h>
-
 #include "api/services/logged.h"
 #include "base/port/clock.h"
 #include "base/utils/instant.h"

@@ -36,6 +36,7 @@
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/etcddir/etcddir.h"
 #include "replication/raft/raft.h"
+#include "restore_int.h"
 #include "storage/applier/applier.h"
 #include "storage/btree/btree.h"
 #include "storage/pagecache/checkpoint.h"
@@ -470,7 +471,9 @@ hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, cha
 						.scratch = scratch_directory(),
 						.segment_bytes = sizing_segment_bytes(),
 						.log_path = null_if_empty(source->etcd_wal)};
+	Restore reader = {.plan = &plan, .message = message, .message_size = message_size};
 	EtcdDirectory *etcd = LARGE_STATIC(EtcdDirectory);
+	Snapshot snapshot;
 	Status status;
 
 	if (plan.log_path != NULL && !read_etcd_directory(path, &plan, etcd))
@@ -478,7 +481,10 @@ hash_file(const RestoreSource *source, int64_t revision, RestoredHash *hash, cha
 	status = bolt_open(&file, path);
 	if (status != RUSD_OK)
 		return status_because(status, message, message_size, "%s: %s", path, file.message);
-	status = restore_hash(&plan, revision, hash, message, message_size);
+	status = restore_for_reading(&reader, &snapshot);
+	if (status == RUSD_OK)
+		status = restore_hash_snapshot(&snapshot, revision, hash);
+	status = restore_finish(&reader, status);
 	bolt_close(&file);
 	return status;
 }

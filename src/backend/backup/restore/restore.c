@@ -964,19 +964,6 @@ restore_for_reading(Restore *restore, Snapshot *snapshot)
 	return status;
 }
 
-Status
-restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash, char *message,
-			 size_t message_size)
-{
-	Restore restore = {.plan = plan, .message = message, .message_size = message_size};
-	Snapshot snapshot;
-	Status status = restore_for_reading(&restore, &snapshot);
-
-	if (status == RUSD_OK)
-		status = restore_hash_snapshot(&snapshot, revision, hash);
-	return restore_finish(&restore, status);
-}
-
 /* ==== a list of keys ==== */
 
 static Status

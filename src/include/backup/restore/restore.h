@@ -91,14 +91,7 @@ extern Status restore_backup(const RestorePlan *plan, FILE *output, int64_t *rev
 /* Writes a backup with its digest. */
 extern Status restore_export(const Snapshot *snapshot, FILE *output);
 
-/*
- * `revision` is as in a HashKV request, or 0 for the newest one.  Uses only plan->file and
- * plan->log_path.
- */
-extern Status restore_hash(const RestorePlan *plan, int64_t revision, RestoredHash *hash,
-						   char *message, size_t message_size);
-
-/* Hashes the keys of a snapshot, until that is done. */
+/* Hashes the keys of a snapshot.  `revision` is as in a HashKV request, or 0 for the newest one. */
 extern Status restore_hash_snapshot(const Snapshot *snapshot, int64_t revision, RestoredHash *hash);
 
 /* As in a Range request. */

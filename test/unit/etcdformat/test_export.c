@@ -8,6 +8,7 @@
 
 #include "../fixtures/auth_fixture.h"
 #include "../fixtures/cmocka_all.h"
+#include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/export/export.h"
@@ -25,6 +26,8 @@ make_image(Fixture *fixture, bool meanwhile, Image *image)
 {
 	Snapshot snapshot = fixture_snapshot(fixture);
 	Arena arena = {0};
+	uint8_t digest[BOLT_DIGEST_BYTES], expected[BOLT_DIGEST_BYTES];
+	Digest *own = digest_begin();
 	Export *export;
 	uint64_t length;
 	uint64_t done;
@@ -47,6 +50,10 @@ make_image(Fixture *fixture, bool meanwhile, Image *image)
 			fixture_history(fixture, 3);
 	}
 	assert_int_equal(export_pull(export, image->bytes, 1, &got), RUSD_END);
+	export_digest(export, digest);
+	digest_add(own, image->bytes, length);
+	digest_end(own, expected);
+	assert_memory_equal(digest, expected, sizeof(digest));
 	export_end(export);
 	arena_destroy(&arena);
 	snapshot_unpin(&snapshot);

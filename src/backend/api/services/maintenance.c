@@ -18,7 +18,6 @@
 #include "base/ipc/work.h"
 #include "base/utils/config.h"
 #include "base/utils/knowntexts.h"
-#include "etcdformat/bolt/digest.h"
 #include "etcdformat/export/export.h"
 #include "etcdformat/ids/ids.h"
 
@@ -711,8 +710,6 @@ typedef struct FileStream
 	NetSource source;
 	RpcCall *call;
 	Export *export;
-	/* computes the digest of the file; NULL after the last message was made */
-	Digest *digest;
 	uint64_t left; /* bytes of the file that are still to come in later messages */
 	/* The message that is being sent. */
 	uint64_t of_file; /* bytes of the file that this message still has to send */
@@ -749,8 +746,7 @@ snapshot_stream_next(NetSource *source, uint8_t *buffer, size_t max, NetMessage 
 	{
 		/* The client already has the whole file, and gets its digest. */
 		at = put_frame(at, FIELD_BLOB, DIGEST_BYTES);
-		digest_end(stream->digest, at);
-		stream->digest = NULL;
+		export_digest(stream->export, at);
 		at += DIGEST_BYTES;
 	}
 	else if (status == RUSD_OK)
@@ -795,9 +791,7 @@ snapshot_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got
 		if (status == RUSD_OK)
 			status = snapshot_stream_export(stream, buffer + done, Min(stream->of_file, max - done),
 											&part);
-		if (status == RUSD_OK)
-			digest_add(stream->digest, buffer + done, part);
-		else
+		if (status != RUSD_OK)
 		{
 			status = status == RUSD_END ? RUSD_DAMAGED : status;
 			part = 0;
@@ -821,8 +815,6 @@ snapshot_stream_pull(NetSource *source, uint8_t *buffer, size_t max, size_t *got
 static void
 snapshot_stream_give_back(FileStream *stream)
 {
-	if (stream->digest != NULL)
-		digest_end(stream->digest, NULL);
 	if (stream->export != NULL)
 		export_end(stream->export);
 	snapshot_let_go(stream->call);
@@ -932,12 +924,9 @@ snapshot_stream_begin(RpcCall *call)
 	call->on_gone = measuring_gone;
 	call->bounded = false;
 	snapshot_take(call, shared);
-	stream->digest = digest_begin();
 	status = make_suffix(stream, &shared->snapshot, is_unconfirmed);
 	if (status == RUSD_OK)
 		status = export_create(&shared->snapshot, &call->arena, &stream->export);
-	if (status == RUSD_OK && stream->digest == NULL)
-		status = RUSD_MEMORY_EXCEEDED;
 	if (status == RUSD_OK)
 		return call_go_on(call, measure_slice);
 	call->on_gone = NULL;

@@ -19,7 +19,6 @@
 #include "base/utils/log.h"
 #include "bootstrap/datadir/datadir.h"
 #include "bootstrap/datadir/snapdb.h"
-#include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/read.h"
 #include "etcdformat/export/export.h"
 
@@ -36,7 +35,6 @@ typedef struct Backup
 	uint64_t left; /* bytes of the database that are still to come */
 	Snapshot snapshot;
 	Export *export;
-	Digest *digest;
 	BackupPause *pause;
 	ZSTD_CCtx *packer; /* NULL: the file is not compressed */
 	uint8_t chunk[CHUNK_BYTES];
@@ -114,11 +112,10 @@ write_backup_chunk(Backup *backup, size_t length, ZSTD_EndDirective end)
 static Status
 write_database(Backup *backup)
 {
-	Status status = RUSD_OK;
-
-	while (backup->left > 0 && status == RUSD_OK)
+	while (backup->left > 0)
 	{
 		size_t length;
+		Status status;
 
 		if (!backup->pause())
 			return RUSD_STOPPED;
@@ -128,17 +125,14 @@ write_database(Backup *backup)
 		if (snapshot_is_ended(&backup->snapshot))
 			return RUSD_SNAPSHOT_ENDED;
 		if (status == RUSD_AGAIN)
-		{
-			status = RUSD_OK;
 			continue;
-		}
 		if (status != RUSD_OK)
 			return status;
-		digest_add(backup->digest, backup->chunk, length);
 		backup->left -= length;
-		status = write_backup_chunk(backup, length, ZSTD_e_continue);
+		if ((status = write_backup_chunk(backup, length, ZSTD_e_continue)) != RUSD_OK)
+			return status;
 	}
-	return status;
+	return RUSD_OK;
 }
 
 static Status
@@ -153,8 +147,7 @@ write_all(Backup *backup)
 		status = write_database(backup);
 	if (status != RUSD_OK)
 		return status;
-	digest_end(backup->digest, backup->chunk);
-	backup->digest = NULL;
+	export_digest(backup->export, backup->chunk);
 	status = write_backup_chunk(backup, BOLT_DIGEST_BYTES, ZSTD_e_end);
 	backup_name(name, backup->snapshot.root.applied_index);
 	if (backup->packer != NULL)
@@ -175,14 +168,9 @@ create_backup_file(Backup *backup)
 	Arena arena = {0};
 	Status status = export_create(&backup->snapshot, &arena, &backup->export);
 
-	backup->digest = digest_begin();
 	backup->file = fs->open(fs, path, O_RDWR | O_CREAT | O_TRUNC);
-	if (status == RUSD_OK && backup->digest == NULL)
-		status = RUSD_NO_MEMORY;
 	if (status == RUSD_OK)
 		status = backup->file < 0 ? fs_status(backup->file) : write_all(backup);
-	if (backup->digest != NULL)
-		digest_end(backup->digest, NULL);
 	if (backup->export != NULL)
 		export_end(backup->export);
 	arena_destroy(&arena);

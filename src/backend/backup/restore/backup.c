@@ -8,7 +8,6 @@
 
 #include "backup/restore/restore.h"
 #include "base/utils/progress.h"
-#include "etcdformat/bolt/digest.h"
 #include "etcdformat/export/export.h"
 
 Status
@@ -17,14 +16,10 @@ restore_export(const Snapshot *snapshot, FILE *output)
 	uint8_t chunk[4096];
 	Arena arena = {0};
 	Export *export = NULL;
-	Digest *digest = digest_begin();
 	Progress progress = progress_begin("writing the backup", 0);
 	uint64_t left = 0;
-	Status status;
+	Status status = export_create(snapshot, &arena, &export);
 
-	if (digest == NULL)
-		return RUSD_NO_MEMORY;
-	status = export_create(snapshot, &arena, &export);
 	while (status == RUSD_OK && (status = export_measure(export, &left)) == RUSD_AGAIN)
 		status = RUSD_OK;
 	progress.all = left;
@@ -35,7 +30,6 @@ restore_export(const Snapshot *snapshot, FILE *output)
 		status = export_pull(export, chunk, Min(left, sizeof(chunk)), &length);
 		if (status != RUSD_OK)
 			continue;
-		digest_add(digest, chunk, length);
 		if ((left - length) >> 20 != left >> 20)
 			progress_show(&progress, progress.all - left);
 		left -= length;
@@ -43,7 +37,8 @@ restore_export(const Snapshot *snapshot, FILE *output)
 			status = fs_status(-errno);
 	}
 	progress_end(&progress);
-	digest_end(digest, chunk);
+	if (status == RUSD_OK)
+		export_digest(export, chunk);
 	if (status == RUSD_OK &&
 		(fwrite(chunk, BOLT_DIGEST_BYTES, 1, output) != 1 || fflush(output) != 0))
 		status = fs_status(-errno);

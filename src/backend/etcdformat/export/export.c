@@ -15,6 +15,7 @@
 #include "auth.pb-c.h"
 #include "base/ipc/work.h"
 #include "base/utils/arena.h"
+#include "etcdformat/bolt/digest.h"
 #include "etcdformat/bolt/schema.h"
 #include "etcdformat/bolt/write.h"
 #include "etcdformat/export/export.h"
@@ -594,6 +595,7 @@ struct Export
 	HistorySize history_size;
 	BoltWriter *writer;
 	uint64_t pulled; /* bytes */
+	Digest *digest;  /* of those; NULL after export_digest() */
 	/* The position of the source. */
 	uint32_t bucket;
 	bool begun; /* the first pair of the bucket was returned */
@@ -755,6 +757,9 @@ export_create(const Snapshot *snapshot, Arena *arena, Export **result)
 	if (status != RUSD_OK)
 		return status;
 	*result = export;
+	export->digest = digest_begin();
+	if (export->digest == NULL)
+		return RUSD_MEMORY_EXCEEDED;
 	return build_small_buckets(snapshot, arena, export->lists);
 }
 
@@ -836,14 +841,23 @@ export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got)
 	tree_scan_begin(access, false);
 	status = bolt_writer_pull(export->writer, buffer, max, got);
 	tree_scan_end(access);
+	digest_add(export->digest, buffer, *got);
 	export->pulled += *got;
 	show_progress(export);
 	return status;
 }
 
 void
+export_digest(Export *export, uint8_t *out)
+{
+	digest_end(export->digest, out);
+	export->digest = NULL;
+}
+
+void
 export_end(Export *export)
 {
+	export_digest(export, NULL);
 	work_show(export->snapshot->access->area, WORK_NONE, 0, 0);
 	history_close(export->history);
 	arena_destroy(&export->pair_arena);

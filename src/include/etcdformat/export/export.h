@@ -24,6 +24,8 @@ extern Status export_measure(Export *export, uint64_t *length);
  * RUSD_AGAIN to yield: then call it again in a later event loop iteration.
  */
 extern Status export_pull(Export *export, uint8_t *buffer, size_t max, size_t *got);
+/* Once, after the last byte: writes the digest with which a saved file ends (bolt/read.h). */
+extern void export_digest(Export *export, uint8_t *out);
 /* Call it before the arena is destroyed, even if the export is not finished. */
 extern void export_end(Export *export);
 

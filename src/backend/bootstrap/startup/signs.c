@@ -172,31 +172,32 @@ is_other_data_directory(const NearbySearch *search)
 	return etcd->has_writes && (!search->needs_own_url || etcd_has_own_url(etcd));
 }
 
+/* Sets search->found to `directory`, or to its entry `name`, if that is such a store, or else to "". */
+static bool
+finds_store(const NearbySearch *search, const char *directory, const char *name)
+{
+	int length = snprintf(search->found, PATH_MAX, "%s%s%s", directory, *name ? "/" : "", name);
+
+	if (length == 0 || length >= PATH_MAX || !is_other_data_directory(search))
+		search->found[0] = '\0';
+	return search->found[0] != '\0';
+}
+
 static bool
 is_plain_child(void *arg, int directory, const char *name)
 {
-	NearbySearch *search = arg;
+	const NearbySearch *search = arg;
 
-	if (!datadir_is_ignored(NULL, directory, name) &&
-		snprintf(search->found, PATH_MAX, "%s/%s", search->path, name) < PATH_MAX &&
-		is_other_data_directory(search))
-		return false;
-	search->found[0] = '\0';
-	return true;
+	return datadir_is_ignored(NULL, directory, name) || !finds_store(search, search->path, name);
 }
 
 /* After a change of --name, the data is in the directory that was derived from the former one. */
 static bool
-is_plain_sibling(void *arg, int, const char *name)
+is_plain_sibling(void *search, int, const char *name)
 {
-	NearbySearch *search = arg;
 	const char *suffix = strrchr(name, '.');
 
-	(void) snprintf(search->found, PATH_MAX, "%s", name);
-	if (suffix != NULL && strcmp(suffix, ".etcd") == 0 && is_other_data_directory(search))
-		return false;
-	search->found[0] = '\0';
-	return true;
+	return suffix == NULL || strcmp(suffix, ".etcd") != 0 || !finds_store(search, name, "");
 }
 
 /* Looks at `ignored`, and at the parent and the children of `path`, which need not exist. */
@@ -206,18 +207,11 @@ find_nearby(const char *path, const char *ignored, char found[PATH_MAX])
 	NearbySearch search = {.path = path, .found = found};
 	char copy[PATH_MAX];
 
-	(void) snprintf(found, PATH_MAX, "%s", ignored);
-	if (found[0] != '\0' && is_other_data_directory(&search))
-		return true;
 	(void) snprintf(copy, sizeof(copy), "%s", path);
-	(void) snprintf(found, PATH_MAX, "%s", dirname(copy));
-	if (is_other_data_directory(&search))
+	/* ".." is another parent if the path is "." or a symbolic link. */
+	if (finds_store(&search, ignored, "") || finds_store(&search, dirname(copy), "") ||
+		finds_store(&search, path, ".."))
 		return true;
-	/* This is another parent if the path is "." or a symbolic link. */
-	(void) snprintf(found, PATH_MAX, "%s/..", path);
-	if (is_other_data_directory(&search))
-		return true;
-	found[0] = '\0';
 	/* datadir_open() reports a directory that cannot be read. */
 	(void) fs_each(AT_FDCWD, path, is_plain_child, &search);
 	return found[0] != '\0';

@@ -116,7 +116,7 @@ def is_sign(node):
 def test_unrelated_directories(program, tmp_path):
     with Node(program, start=False) as node:
         node.data = str(tmp_path / "data")
-        for name in "", "service.go", "archive/a.go", "control/a.go":
+        for name in "", "service.go", "archive/a.go", "control/a.go", "data.1.csv", "data.01", "map.1.png":
             path = tmp_path / "member" / name
             os.makedirs(path.parent if name else path, exist_ok=True)
             path.touch()

@@ -60,6 +60,7 @@ each_layout_has_its_kind(void **state)
 		{"member/RUSD_VERSION member/postmaster.lock member/earlier-cluster member/bootstrap",
 		 DIR_EMPTY, true, "./member"},
 		{"member/data.txt", DIR_REMNANT, false, "."},
+		{"member/data.1.csv member/map.1.png", DIR_REMNANT, false, "."},
 		{"member/RUSD_VERSION member/removed.member", DIR_REMNANT, false, "./member"},
 		{FENCED, DIR_REMNANT, false, "./member"},
 		{MEMBER, DIR_MEMBER, false, "./member"},

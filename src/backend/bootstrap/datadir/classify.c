@@ -6,7 +6,6 @@
  */
 #include "rusd.h"
 
-#include <ctype.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -61,7 +60,7 @@ role_of_file(const char *name)
 		char rest = known_files[i].rest[0];
 
 		if (strncmp(name, known_files[i].name, length) == 0 &&
-			(rest == 'N' ? isdigit((unsigned char) name[length])
+			(rest == 'N' ? data_file_parse(name, &(uint64_t){0})
 						 : rest != '\0' || name[length] == '\0'))
 			return known_files[i].role;
 	}

@@ -37,23 +37,15 @@ typedef struct Listing
 	char names[BATCH][PATH_BYTES / 2];
 } Listing;
 
-static bool
-is_numbered(const char *name, const char *prefix)
-{
-	return text_has_prefix(name, prefix) &&
-		   name[strlen(prefix) + strspn(name + strlen(prefix), "0123456789.")] == '\0';
-}
-
 /* The directory may have files of other programs too. */
 static bool
 is_member_file(const char *name)
 {
-	uint64_t sequence, first_index;
+	uint64_t generation, sequence, first_index;
 
 	return strcmp(name, CONTROL_FILE) == 0 || strcmp(name, CONTROL_FILE ".new") == 0 ||
-		   is_numbered(name, "data.") || is_numbered(name, "map.") ||
-		   text_has_prefix(name, FENCE_FILE_PREFIX) || strcmp(name, ORIGINAL_FILE) == 0 ||
-		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
+		   data_file_parse(name, &generation) || text_has_prefix(name, FENCE_FILE_PREFIX) ||
+		   strcmp(name, ORIGINAL_FILE) == 0 || strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
 		   wal_segment_parse(name, &sequence, &first_index);
 }
 

@@ -54,9 +54,8 @@ file_create(FileOps *fs, const char *name)
 	return result;
 }
 
-/* Is this a name that data_file_name() or map_file_name() makes?  No other file is ever removed. */
-static bool
-parse(const char *name, uint64_t *generation)
+bool
+data_file_parse(const char *name, uint64_t *generation)
 {
 	char again[DATA_NAME_BYTES];
 	bool is_map = strncmp(name, MAP_PREFIX, strlen(MAP_PREFIX)) == 0;
@@ -80,7 +79,8 @@ look_at(void *arg, const char *name)
 	Search *search = arg;
 	uint64_t generation;
 
-	if (search->found[0] == '\0' && parse(name, &generation) && generation != search->generation)
+	if (search->found[0] == '\0' && data_file_parse(name, &generation) &&
+		generation != search->generation)
 		(void) snprintf(search->found, sizeof(search->found), "%s", name);
 }
 
@@ -90,7 +90,7 @@ note_newest(void *arg, const char *name)
 	uint64_t *newest = arg;
 	uint64_t generation;
 
-	if (parse(name, &generation))
+	if (data_file_parse(name, &generation))
 		*newest = Max(*newest, generation);
 }
 

@@ -96,6 +96,8 @@ extern Status version_file_write(FileOps *fs, uint32_t version);
 #define DATA_NAME_BYTES 40
 extern void data_file_name(char name[DATA_NAME_BYTES], uint64_t generation);
 extern void map_file_name(char name[DATA_NAME_BYTES], uint64_t generation, uint32_t which);
+/* Is this a name that one of these two makes?  No other file is ever removed. */
+extern bool data_file_parse(const char *name, uint64_t *generation);
 /* Sets *generation to the highest one that has a file, or to 0. */
 extern Status data_files_find_newest(FileOps *fs, uint64_t *generation);
 extern Status data_files_remove_others(FileOps *fs, uint64_t generation);

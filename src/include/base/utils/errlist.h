@@ -143,4 +143,4 @@ RUSD_STATUS(SNAPSHOT_UNCONFIRMED, GRPC_FAILED_PRECONDITION, "rusd: this member c
 /* npm's etcd3 retries CANCELLED, UNKNOWN, INTERNAL and others, but no client retries this code. */
 RUSD_STATUS(RESPONSE_LOST, GRPC_ALREADY_EXISTS, "rusd: the write was applied, but its response is lost: read the current state instead of repeating it")
 /* Follows the cancellation, which python-etcd3 and older releases of Patroni ignore. */
-RUSD_STATUS(WATCH_DENIED, GRPC_UNAVAILABLE, "rusd: this watch stream was closed because a watch has lost its permission: resume the other watches after the last revision received")
+RUSD_STATUS(WATCH_DENIED, GRPC_UNAVAILABLE, "rusd: this watch stream was closed because a watch has lost its permission or its token was refused: resume the other watches after the last revision received")

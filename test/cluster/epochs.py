@@ -12,7 +12,7 @@ import pytest
 
 from cluster import Cluster
 from content import told
-from node import Client, Node, error_of, wait_until
+from node import Client, Node, error_of, free_ports, wait_until
 from opencalls import UNAVAILABLE
 from restorers import archive_up_to_now, begin_archiving
 from skips import KEEP_REVISION, clock_revision, restore_all
@@ -230,3 +230,40 @@ def test_switchover(program, ctl, tmp_path, kind):
         assert next(answer for answer in answers if not answer.created).compact_revision == floor
         answers.cancel()
         send(None)
+
+
+@pytest.mark.parametrize("kind", ["plain", "recovered", "previous standby"])
+def test_switchover_with_one_cluster_id(program, ctl, tmp_path, kind):
+    """As with one chart in two Kubernetes clusters.  Patroni refuses a lower term from the same ID."""
+    tools, peer = Tools(program, ctl, program), "http://127.0.0.1:%d" % free_ports(1)[0]
+    Path(tmp_path, "key").write_text("k" * 32)
+    flags = ["--bcrypt-cost=4", "--auth-token=jwt,sign-method=HS256,priv-key=%s/key,ttl=1h" % tmp_path]
+    same_id = ["--initial-advertise-peer-urls=" + peer, "--initial-cluster=default=" + peer]
+    with Node(program, flags + same_id) as source, \
+            Node(released(LAST) if kind == "previous standby" else program, flags + same_id) as standby:
+        def header_of(node):
+            client = Client(node.endpoint)
+            client.metadata = token
+            return client.range(b"key").header
+
+        do(tools, source, "user add root:secret", "auth enable")
+        if kind == "recovered":
+            restore(ctl, source, save(ctl, source, ROOT), *same_id)
+        for _ in range(4):
+            source.stop()
+            source.start()
+        client = Client(source.endpoint)
+        client.log_in("root", "secret")
+        token = client.metadata
+        before = header_of(source)
+        assert before.cluster_id == Client(standby.endpoint).status().header.cluster_id
+        done = tools.run([standby], *tools.words([source], standby.directory), "--switch", killing([source]), ROOT)
+        assert done.returncode == 0 and ("may see a lower term" in done.stderr) == (kind == "previous standby"), done.stderr
+        if kind == "previous standby":
+            return
+        # The old members may have held elections while they were stopped.
+        wait_until(lambda: header_of(standby).raft_term > before.raft_term + 100, "the term is raised")
+        # The term does not outdate a token, and a snapshot has it.
+        do(tools, standby, ROOT + " role add later")
+        restore(ctl, standby, save(ctl, standby, ROOT), KEEP_REVISION, *same_id)
+        assert header_of(standby).raft_term > before.raft_term + 100

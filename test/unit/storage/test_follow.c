@@ -376,6 +376,31 @@ a_promotion_with_a_number_skips(void **state)
 	}
 }
 
+/* [store-18] The term is kept apart from the epoch, which decides about JWT tokens. */
+static void
+a_promotion_inherits_the_term(void **state)
+{
+	static const EntryFollowEnd ends[] = {{0, 0, 70}, {20, 20, 70}, {20, 90, 70}, {20, 90, 0}};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(ends); i++)
+	{
+		Fixture *fixture = following();
+
+		assert_int_equal(take(fixture, FOLLOW_VERSIONS, 30).status, RUSD_OK);
+		assert_int_equal(take(fixture, FOLLOW_USERS, 1).status, RUSD_OK);
+		add_item(&ends[i], sizeof(ends[i]), (Bytes){0}, (Bytes){0});
+		assert_int_equal(take(fixture, FOLLOW_END, 0).value, 1);
+		(void) store_publish(fixture->store);
+		fixture->shm->root->term_offset = 0;
+		fixture_restart(fixture);
+		assert_int_equal(skip_floor(fixture->shm), ends[i].floor);
+		assert_int_equal(skip_epoch(fixture->shm), ends[i].epoch);
+		assert_int_equal(fixture->shm->root->term_offset, Max(ends[i].epoch, ends[i].term));
+		fixture_destroy(fixture);
+	}
+}
+
 static void
 broken_entries_are_refused(void **state)
 {
@@ -414,6 +439,7 @@ main(void)
 		cmocka_unit_test(only_useless_permissions_are_left_out),
 		cmocka_unit_test(then_it_serves),
 		cmocka_unit_test(a_promotion_with_a_number_skips),
+		cmocka_unit_test(a_promotion_inherits_the_term),
 		cmocka_unit_test(broken_entries_are_refused),
 	};
 

@@ -57,7 +57,7 @@ check_end(const void *item, size_t remaining)
 {
 	const EntryFollowEnd *end = item;
 
-	return remaining == sizeof(*end) && end->floor > 0 && end->epoch > 0 ? remaining : 0;
+	return remaining == sizeof(*end) && (end->floor | end->epoch | end->term) >= 0 ? remaining : 0;
 }
 
 static const struct

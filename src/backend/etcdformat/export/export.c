@@ -494,7 +494,7 @@ list_skip(const ListBuilder *lists)
 	SkipRecord record;
 	Status status = store_read_skip(lists->snapshot, &record);
 
-	if (status != RUSD_OK || (record.floor == 0 && record.due_above == 0))
+	if (status != RUSD_OK || (record.floor | record.due_above | record.term) == 0)
 		return status;
 	return add_copy(lists, SCHEMA_META, SCHEMA_META_SKIP, skip_encode(&record));
 }

@@ -278,7 +278,7 @@ tell_control(Consensus *c)
 					  !fence_delays_serving(shm, c->now_ns, &tell->fence_deadline_ns);
 	control.ready = tell->is_ready;
 	/* Patroni refuses a lower term.  Read after `is_ready`, which implies that the skip is applied. */
-	control.shown_term = control.term + (skip_has_epochs(shm) ? (uint64_t) skip_epoch(shm) : 0);
+	control.shown_term = control.term + (skip_has_epochs(shm) ? shm->root->term_offset : 0);
 	if (tell->progress_term == control.term && tell->progress_configuration == configuration->index)
 	{
 		control.responsive = tell->responsive;

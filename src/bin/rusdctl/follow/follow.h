@@ -35,6 +35,7 @@ typedef struct Source
 	int64_t seen_auth_at;
 	/* As of the last source_save().  A skip changes the auth revision, which always causes one. */
 	SkipRecord skip;
+	uint64_t term; /* the highest in a response; 0 unless both clusters have the same ID */
 	bool has_exact_progress; /* an older etcd may notify of progress before the events */
 } Source;
 

@@ -204,13 +204,15 @@ void
 source_check_header(const Etcdserverpb__ResponseHeader *header)
 {
 	/* A gRPC proxy leaves the ID out of the responses that it generates. */
-	if (header == NULL || header->cluster_id == 0 || header->cluster_id == target.source_id)
+	if (header == NULL || header->cluster_id == 0)
 		return;
 	if (target.source_id == 0)
-	{
 		target.source_id = header->cluster_id;
+	/* Patroni refuses a lower term from the same cluster ID. */
+	if (header->cluster_id == target.id)
+		source.term = Max(source.term, header->raft_term);
+	if (header->cluster_id == target.source_id)
 		return;
-	}
 	source.revision = header->revision;
 	source_refuse(ctl_printf("was restored or replaced: its ID is %s instead of %s",
 							 hex_id(header->cluster_id), hex_id(target.source_id)));

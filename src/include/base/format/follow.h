@@ -72,7 +72,7 @@ StaticAssert(sizeof(EntryFollow) == 32, "disk format");
 
 typedef struct EntryFollowEnd
 {
-	int64_t floor, epoch; /* without a `number`: those of the source's SkipRecord */
+	int64_t floor, epoch, term; /* without a `number`: they become the cluster's SkipRecord */
 } EntryFollowEnd;
 
 /* A version of a key, with its revision in the source cluster. */

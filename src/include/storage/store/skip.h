@@ -22,16 +22,18 @@ typedef struct SkipRecord
 	int64_t floor;     /* the watch floor: the revision after the last skip, or 0 */
 	int64_t due_above; /* the highest revision known to a restore that has yet to skip, or 0 */
 	int64_t epoch;     /* the clock at the last skip, even with --revision-skip=N: [store-18] */
+	int64_t term;      /* above all that clients saw of a source with this cluster's ID, or 0 */
 } SkipRecord;
 
-StaticAssert(sizeof(SkipRecord) == 24, "disk format");
+StaticAssert(sizeof(SkipRecord) == 32, "disk format");
 
-/* The epoch is left out if it equals the floor, as it does below LEVEL_EPOCH. */
+/* A term of 0 is left out, and then an epoch that equals the floor, as always below LEVEL_EPOCH. */
 static inline Bytes
 skip_encode(const SkipRecord *record)
 {
-	return (Bytes){(const uint8_t *) record,
-				   record->epoch != record->floor ? sizeof(*record) : offsetof(SkipRecord, epoch)};
+	size_t fields = record->term != 0 ? 4 : record->epoch != record->floor ? 3 : 2;
+
+	return (Bytes){(const uint8_t *) record, fields * sizeof(int64_t)};
 }
 
 /* Returns false if the record is malformed. */

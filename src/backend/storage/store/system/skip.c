@@ -77,11 +77,13 @@ skip_prepare(const Shm *shm, const ClockOps *clock)
 bool
 skip_decode(Bytes stored, SkipRecord *record)
 {
-	if (stored.length != sizeof(*record) && stored.length != offsetof(SkipRecord, epoch))
+	if (stored.length < offsetof(SkipRecord, epoch) || stored.length > sizeof(*record))
 		return false;
+	*record = (SkipRecord){0};
 	memcpy(record, stored.data, stored.length);
-	record->epoch = stored.length == sizeof(*record) ? record->epoch : record->floor;
-	return (record->floor | record->due_above | record->epoch) >= 0;
+	record->epoch = stored.length > offsetof(SkipRecord, epoch) ? record->epoch : record->floor;
+	return stored.length % 8 == 0 &&
+		   (record->floor | record->due_above | record->epoch | record->term) >= 0;
 }
 
 Status
@@ -128,6 +130,8 @@ skip_publish(const Store *store, SkipRecord record)
 	atomic_store_explicit(&root->watch_floor, record.floor, memory_order_relaxed);
 	atomic_store_explicit(&root->skip_due_above, record.due_above, memory_order_relaxed);
 	atomic_store_explicit(&root->skip_epoch, record.epoch, memory_order_relaxed);
+	atomic_store_explicit(&root->term_offset, (uint64_t) Max(record.epoch, record.term),
+						  memory_order_relaxed);
 }
 
 Status
@@ -173,7 +177,7 @@ skip_to(Store *store, EntrySkip entry, int64_t due_above)
 	log_info("skipped the revisions that a lost history may have issued",
 			 LOG_INTEGER("from-revision", from), LOG_INTEGER("revision", store->state.revision));
 	status = auth_keep(store);
-	return status == RUSD_OK ? store_import_skip(store, (SkipRecord){floor, due_above, epoch})
+	return status == RUSD_OK ? store_import_skip(store, (SkipRecord){floor, due_above, epoch, 0})
 							 : status;
 }
 
@@ -197,12 +201,13 @@ skip_promote(Store *store, const EntryFollow *follow)
 {
 	const EntryFollowEnd *end = (const EntryFollowEnd *) (const void *) (follow + 1);
 	EntrySkip entry = {(int64_t) follow->number, .distance = follow->distance};
-	SkipRecord record = {store->skip.floor, .epoch = store->skip.epoch};
+	SkipRecord record = store->skip;
 
 	if (entry.revision != 0)
 		return skip_to(store, entry, 0);
+	record.due_above = 0;
 	if (follow->count != 0)
-		record = (SkipRecord){Min(end->floor, store->state.revision), .epoch = end->epoch};
+		record = (SkipRecord){Min(end->floor, store->state.revision), 0, end->epoch, end->term};
 	return follow->count != 0 || store->skip.due_above != 0 ? store_import_skip(store, record)
 															: RUSD_OK;
 }

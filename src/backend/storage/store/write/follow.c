@@ -475,7 +475,7 @@ import_users(Store *store, const EntryFollow *follow, ApplyResult *result)
 
 /* ---- switchover ---- */
 
-/* Sets result->value to 0 unless the entry skips or passes on a floor. */
+/* Sets result->value to 0 unless the entry skips or has an EntryFollowEnd. */
 static Status
 finish_migration(Store *store, const EntryFollow *follow, ApplyResult *result)
 {
@@ -499,7 +499,7 @@ finish_migration(Store *store, const EntryFollow *follow, ApplyResult *result)
 		status = store_import_compaction(store, bumped);
 	if (status == RUSD_OK)
 		status = skip_promote(store, follow);
-	result->value = follow->count > 0 ? (uint64_t) store->skip.floor : follow->number;
+	result->value = follow->number != 0 ? follow->number : follow->count;
 	store->state.alarms &= ~(uint64_t) ROOT_FOLLOWS;
 	if (!store_repeats(store))
 		log_info("this cluster has replaced the old cluster, and serves clients from now on",

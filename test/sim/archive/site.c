@@ -169,6 +169,7 @@ position_of(const Member *member)
 							.has_leader = has_leader,
 							.is_leader = site->leader == member,
 							.marks_leader = site->cluster.size > 1,
+							.has_records = true,
 							.is_ready = has_leader && index == site->cluster.last_index};
 }
 

@@ -297,10 +297,12 @@ a_member_does_not_extend_a_choice(void **state)
 	assert_false(lineage_replaces(&catalog, find(chosen), find(first)));
 }
 
+static bool has_records;
+
 static void
 read_position(MemberPosition *position)
 {
-	*position = (MemberPosition){.applied = {30, 1}, .last_index = 30};
+	*position = (MemberPosition){.applied = {30, 1}, .last_index = 30, .has_records = has_records};
 }
 
 static bool
@@ -338,6 +340,24 @@ only_a_longer_directory_frees_a_replaced_cluster(void **state)
 	assert_false(is_held(1));
 }
 
+static void
+only_an_old_cluster_is_held_by_a_higher_number(void **state)
+{
+	CatalogHistory own = add_directory(1, OWN, 1, 30, BACKUP);
+	CatalogHistory later = add_directory(2, OWN, 2, 10, BACKUP);
+
+	(void) state;
+	assert_false(is_held(1));
+	assert_true(storage_remove(&storage, "", "lineage-1-1-0-0-0-0-0\nlineage-2-2-0-0-0-0-0\n"));
+	assert_true(is_held(1));
+	has_records = true;
+	assert_false(is_held(1));
+	read_catalog(OWN);
+	replace(later, own, 30, 0);
+	assert_true(is_held(1));
+	has_records = false;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int
@@ -352,6 +372,7 @@ main(void)
 		TEST(a_choice_undoes_a_move_without_a_backup),
 		TEST(a_member_does_not_extend_a_choice),
 		TEST(only_a_longer_directory_frees_a_replaced_cluster),
+		TEST(only_an_old_cluster_is_held_by_a_higher_number),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

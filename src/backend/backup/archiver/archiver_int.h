@@ -306,6 +306,7 @@ struct MemberPosition
 	bool is_leader;
 	bool marks_leader; /* the cluster has several members, which all know catalog_put_leader() */
 	bool is_ready;     /* the applier has opened the store */
+	bool has_records;  /* the cluster has run a version that stores lineage records */
 };
 
 /* The running or last job of a lane.  Times are monotonic. */

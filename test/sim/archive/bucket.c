@@ -305,18 +305,21 @@ memory_get(Storage *storage, const char *directory, const char *names, uint64_t 
 		   uint64_t bytes, StorageSink *sink, void *arg)
 {
 	char name[CATALOG_NAME_BYTES];
-	bool good = request(storage, 0);
+	bool good = request(storage, 0), has_failed = false;
 
 	while (good && next_name(&names, name))
 	{
 		const Object *object = objects_find(objects_at(storage->path), directory, name);
 
+		/* A crypt remote fails on a damaged object, but still delivers the others. */
+		if (object != NULL && object->is_damaged && world.seed % 2 == 1)
+			has_failed = true;
 		/* rclone takes a failed HEAD for an absent object. */
-		if (object != NULL && offset < object->content.length && responds(storage))
+		else if (object != NULL && offset < object->content.length && responds(storage))
 			good = sink(arg, object->content.data + offset,
 						Min(bytes, object->content.length - offset));
 	}
-	return good;
+	return good && (!has_failed || storage_fail(storage, "unexpected EOF"));
 }
 
 /* As in rclone, the files arrive in any order, and a failure does not stop the others. */

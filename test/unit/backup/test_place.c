@@ -12,7 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../../src/backend/backup/archiver/archiver_int.h"
+#include "../../../src/backend/backup/archiver/lanes_int.h"
+#include "../../../src/backend/backup/catalog/storage_int.h"
 #include "../fixtures/cmocka_all.h"
 #include "../fixtures/part_fixture.h"
 #include "base/format/part.h"
@@ -453,7 +454,6 @@ older_parts_are_scrubbed_in_rotation(void **state)
 	own_place.sent_index = SCRUBBED_PARTS;
 	assert_int_equal(truncate(path_of("0000000000000005-0000000000000005.part"), 100), 0);
 	assert_false(has_gap());
-	assert_false(has_gap());
 	assert_int_equal(own_view.chain.scrub.next.first_index, 5 + PARTS_PER_CHECK);
 	for (uint64_t fault = 0; fault < 12; fault++)
 	{
@@ -478,6 +478,111 @@ older_parts_are_scrubbed_in_rotation(void **state)
 			make_file(path_of(backup_at(index)), 0);
 	}
 	assert_int_equal(checks_until_gap(), 0);
+}
+
+#define OLD_PART "0000000000000002-0000000000000002.part"
+
+/* As a crypt remote does for a part whose ciphertext has changed. */
+static bool
+get_all_but_one(Storage *storage, const char *place, const char *names, uint64_t offset,
+				uint64_t bytes, StorageSink *sink, void *arg)
+{
+	return storage_directory(archive).ops->get(storage, place, names, offset, bytes, sink, arg) &&
+		   (strstr(names, OLD_PART) == NULL || storage_fail(storage, "unexpected EOF"));
+}
+
+/* Starts an archiver whose parts up to OWN_INDEX have left its queue. */
+static Archiver
+start_archiver(uint64_t durable_ns)
+{
+	own_position = (MemberPosition){
+		.applied = {OWN_INDEX, 2}, .revision = 7, .election_term = 5, .has_leader = true};
+	return (Archiver){.settings = own_settings,
+					  .schedule = schedule_begin(durable_ns, 0),
+					  .facts = {.own = own_position,
+								.has_identity = true,
+								.identity = own_identity,
+								.free_bytes = -1,
+								.queue.next_index = OWN_INDEX + 1}};
+}
+
+/* Runs the next check, and returns the revision that is then reported as archived. */
+static int64_t
+check_and_report(Archiver *archiver, SendResult expected)
+{
+	Destination place;
+
+	while (lanes_next(archiver).kind != ACTION_START)
+		archiver->facts.now_ns += NS_PER_S;
+	place = lanes_describe(archiver, LANE_MAIN, &own_view);
+	assert_int_equal(destination_run(&place, &archiver->lanes[LANE_MAIN]), expected);
+	lanes_finish(archiver, LANE_MAIN, expected, &own_view);
+	return archiver_status(archiver).archived.revision;
+}
+
+/* [archive-22]  A restart neither brings the report back, nor loses a postponed backup. */
+static void
+an_unreadable_part_is_not_reported_as_archived(void **state)
+{
+	StorageOps failing = *own_place.storage.ops;
+	char name[PART_NAME_BYTES];
+	Archiver archiver;
+
+	(void) state;
+	make_file(path_of(backup_at(1)), 0);
+	for (uint64_t first = 1, last; first <= OWN_INDEX; first = last + 1)
+	{
+		last = first < 20 ? first : OWN_INDEX;
+		part_name(name, first, last);
+		write_part(path_of(name), part_make(1, first, last));
+	}
+	own_settings.storage = own_place.storage;
+	archiver = start_archiver(0);
+	assert_int_equal(check_and_report(&archiver, SEND_DONE), 7);
+
+	failing.get = get_all_but_one;
+	own_settings.storage.ops = &failing;
+	archiver = start_archiver(0);
+	archiver.repair_at_ns = HOUR * NS_PER_S;
+	for (int check = 1; check <= UNREADABLE_AFTER_FAILURES + 1; check++)
+	{
+		assert_int_equal(archiver.schedule.durable_ns, 0);
+		assert_int_equal(check_and_report(&archiver, check < UNREADABLE_AFTER_FAILURES ? SEND_FAILED
+																					   : SEND_DONE),
+						 0);
+	}
+	assert_int_equal(archiver.view.chain.reach, 1);
+	assert_false(schedule_is_pending(&archiver.schedule));
+
+	/* The next round may take long to reach the part. */
+	own_settings.storage = own_place.storage;
+	archiver = start_archiver(archiver.schedule.durable_ns);
+	assert_true(schedule_is_pending(&archiver.schedule));
+	assert_int_equal(check_and_report(&archiver, SEND_DONE), 0);
+}
+
+/* [archive-10]  In a full bucket, the backup that replaces the part needs that space. */
+static void
+an_unreadable_part_does_not_prevent_expiry(void **state)
+{
+	StorageOps failing = *own_place.storage.ops;
+
+	(void) state;
+	make_file(path_of(backup_at(1)), 30 * HOUR);
+	for (uint64_t i = 1; i <= 3; i++)
+		assert_int_equal(copy_part(i, i, UINT64_MAX), SEND_DONE);
+	make_file(path_of(backup_at(3)), 0);
+	failing.get = get_all_but_one;
+	own_place.storage.ops = &failing;
+	own_place.file = NULL;
+	own_settings.keep = 1;
+	for (int check = 1; check <= UNREADABLE_AFTER_FAILURES; check++)
+	{
+		assert_true(is_there(backup_at(1)));
+		assert_int_equal(destination_run(&own_place, &(Job){.kind = SEND_CHECK, .expires = true}),
+						 check < UNREADABLE_AFTER_FAILURES ? SEND_FAILED : SEND_DONE);
+	}
+	assert_false(is_there(backup_at(1)));
 }
 
 static void
@@ -620,6 +725,8 @@ main(void)
 		TEST(a_gap_is_found),
 		TEST(an_old_empty_part_is_a_gap),
 		TEST(older_parts_are_scrubbed_in_rotation),
+		TEST(an_unreadable_part_is_not_reported_as_archived),
+		TEST(an_unreadable_part_does_not_prevent_expiry),
 		TEST(an_archive_ahead_of_the_leader_is_refused),
 		TEST(a_backup_beyond_all_parts_is_not_trusted_at_startup),
 		TEST(expiry_without_a_new_backup_keeps_one_that_restores),

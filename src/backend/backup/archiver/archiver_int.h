@@ -184,8 +184,6 @@ typedef enum SendResult
 
 /* After this many consecutive failures to read a listed file, it counts as lost. */
 #define UNREADABLE_AFTER_FAILURES 3
-/* rclone omits a file whose lookup has failed, so it must stay away for this many checks. */
-#define OMITTED_CHECKS 6
 
 typedef struct LogPoint
 {
@@ -209,9 +207,10 @@ typedef struct Scrub
 {
 	ArchivedFile next;      /* the round continues with this part, or a later one */
 	uint64_t end_index;     /* of the round */
-	uint64_t suspect_index; /* the end of the last request that has failed */
+	uint64_t suspect_index; /* the parts that begin up to here are read one by one */
 	int64_t credit;         /* in bytes; a large part overdraws it */
-	uint32_t failures;      /* to verify `next` */
+	bool is_stuck;          /* `next` has failed twice in one check */
+	bool is_undelivered;    /* and was not seen to be corrupt */
 	uint32_t rounds;        /* finished ones */
 } Scrub;
 
@@ -226,6 +225,7 @@ typedef struct Chain
 
 	uint64_t last_index; /* the highest that this member has seen or stored there */
 	bool has_backup;
+	bool is_locked;      /* not even that can be read, as with another password */
 	bool has_gap;        /* a restore would miss entries that have left this member's queue */
 	ArchivedFile base;   /* the newest backup if it is usable, or else zeroed */
 	uint64_t reach;      /* the last index that it restores to, or 0 */

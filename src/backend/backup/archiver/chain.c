@@ -29,12 +29,6 @@ typedef struct Heads
 
 /* ---- headers ---- */
 
-static ArchivedFile
-chain_file_of(const PartHeader *part)
-{
-	return (ArchivedFile){.first_index = part->first_index, .last_index = part->last_index};
-}
-
 static bool
 heads_wants(const Heads *heads, const ArchivedFile *file)
 {
@@ -54,6 +48,13 @@ heads_want(Heads *heads, ArchivedFile file)
 	Check(used + PART_NAME_BYTES <= sizeof(heads->names));
 	(void) snprintf(heads->names + used, sizeof(heads->names) - used, "%s\n",
 					archived_name(&file, name));
+}
+
+static void
+heads_want_parts(Heads *heads, const PartHeader *parts, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		heads_want(heads, (ArchivedFile){parts[i].first_index, .last_index = parts[i].last_index});
 }
 
 static bool
@@ -272,9 +273,9 @@ chain_compare_parts(Destination *place, const Heads *heads, ArchivedFiles *liste
 
 /* `base` is the newest backup if it is usable, and else empty. */
 static void
-chain_measure(Destination *place, const ArchivedFiles *listed, ArchivedFile base)
+chain_measure(Chain *chain, const ArchivedFiles *listed, ArchivedFile base, uint64_t sent_index)
 {
-	Chain *chain = &place->view->chain;
+	const ArchivedFile *bad = &chain->scrub.next;
 	uint64_t bytes = 0;
 
 	if (base.last_index != chain->base.last_index)
@@ -287,16 +288,15 @@ chain_measure(Destination *place, const ArchivedFiles *listed, ArchivedFile base
 		bytes += listed->files[i].last_index > base.last_index ? listed->files[i].bytes : 0;
 	}
 	chain->replay_bytes = Max(chain->replay_bytes, bytes);
-	chain->reach = base.last_index == 0 ? 0 : scrub_parts(place, listed, base.last_index);
-	chain->reach = Min(chain->reach, archived_reach(listed, base.last_index));
-	chain->has_gap = chain->reach < Max(place->sent_index, 1);
-}
-
-static void
-chain_want_recent(const Chain *chain, Heads *heads)
-{
-	for (uint32_t i = 0; i < chain->recent_count; i++)
-		heads_want(heads, chain_file_of(&chain->recent[i]));
+	chain->reach = base.last_index == 0 ? 0 : archived_reach(listed, base.last_index);
+	if (chain->scrub.is_stuck && bad->last_index > base.last_index)
+	{
+		chain->reach = Min(chain->reach, Max(base.last_index, bad->first_index - 1));
+		if (!chain->has_gap)
+			log_error("an archived WAL part is corrupt or unreadable: a restore would stop there",
+					  LOG_TEXT("file", archived_name(bad, (char[PART_NAME_BYTES]){0})));
+	}
+	chain->has_gap = chain->reach < Max(sent_index, 1);
 }
 
 /* The staged parts may have a gap where the archive ends, so their beginning is compared too. */
@@ -327,10 +327,11 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 	Heads heads = {.length = 0};
 	uint64_t last_part = 0;
 	SendResult result;
+	bool is_read;
 
 	heads_want(&heads, base);
 	heads_want(&heads, chain->unreadable);
-	chain_want_recent(chain, &heads);
+	heads_want_parts(&heads, chain->recent, chain->recent_count);
 	for (uint32_t i = listed->count, parts = 0; i > 0; i--)
 	{
 		const ArchivedFile *file = &listed->files[i - 1];
@@ -340,8 +341,11 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 		last_part = Max(last_part, file->is_backup ? 0 : file->last_index);
 	}
 	chain_want_staged(place, listed, &heads);
+	is_read = listed->count == 0 || heads_read(&heads, &place->storage, place->view->history.name);
 	/* Files that are listed but stay unreadable, as with another password, count as missing. */
-	if (listed->count == 0 || heads_read(&heads, &place->storage, place->view->history.name))
+	if ((!heads_have_backup(&heads) || scrub_parts(place, listed, base.last_index) ||
+		 chain->has_gap) &&
+		is_read)
 		chain->read_failures = 0;
 	else if (++chain->read_failures < UNREADABLE_AFTER_FAILURES)
 		return destination_result(place, false);
@@ -356,9 +360,8 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 	chain->was_listed = true;
 	result = chain_compare_parts(place, &heads, listed, base.last_index);
 	/* rclone omits a file whose HEAD request has failed, so that is no proof of corruption. */
-	chain->unread_ends = chain->end.index < last_part && !chain->is_own && chain->read_failures == 0
-							 ? chain->unread_ends + 1
-							 : 0;
+	chain->unread_ends =
+		chain->end.index < last_part && !chain->is_own && is_read ? chain->unread_ends + 1 : 0;
 	if (result == SEND_DONE && place->settings->kind->has_histories && 0 < chain->unread_ends &&
 		chain->unread_ends <= UNREADABLE_AFTER_FAILURES)
 		return SEND_UNDECIDED;
@@ -374,10 +377,11 @@ chain_examine(Destination *place, ArchivedFiles *listed)
 		return result;
 	chain->last_index = Max(chain->last_index, Max(last_part, base.last_index));
 	chain->has_backup = base.last_index != 0;
+	chain->is_locked = !is_read && !heads_have_backup(&heads);
 	if (!heads_have_backup(&heads) || (base.last_index == chain->unproven.last_index &&
 									   base.stored_ns == chain->unproven.stored_ns))
 		base = (ArchivedFile){.last_index = 0};
-	chain_measure(place, listed, base);
+	chain_measure(chain, listed, base, place->sent_index);
 	chain_forget_recent(chain);
 	return SEND_DONE;
 }
@@ -401,9 +405,8 @@ chain_read_back(Destination *place, const PartHeader *parts, uint32_t count)
 	Heads heads = {.length = 0};
 
 	heads_want(&heads, chain->base);
-	chain_want_recent(chain, &heads);
-	for (uint32_t i = 0; i < count; i++)
-		heads_want(&heads, chain_file_of(&parts[i]));
+	heads_want_parts(&heads, chain->recent, chain->recent_count);
+	heads_want_parts(&heads, parts, count);
 	/* What is missing because of a failure leads to a listing, which reports that. */
 	(void) heads_read(&heads, &place->storage, view->history.name);
 	if (heads_have_backup(&heads) &&

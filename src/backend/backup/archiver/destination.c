@@ -112,7 +112,7 @@ destination_check(Destination *place)
 	SendResult result;
 	Catalog catalog;
 
-	if (view->chain.is_own)
+	if (view->chain.is_own || !view->chain.was_listed)
 		view->chain.scrub.credit =
 			Min(view->chain.scrub.credit + place->settings->kind->scrub_bytes, SCRUB_CREDIT_MAX);
 	if (destination_is_flat(place))
@@ -327,8 +327,7 @@ destination_expire(Destination *place)
 	const ArchiveSettings *settings = place->settings;
 	ArchiveView *view = place->view;
 
-	view->expiry_fails =
-		view->chain.read_failures == 0 && settings->keep != 0 && settings->interval_ns != 0;
+	view->expiry_fails = !view->chain.is_locked && settings->keep > 0 && settings->interval_ns > 0;
 	for (int attempt = 0; attempt < EXPIRY_ATTEMPTS && view->expiry_fails; attempt++)
 		view->expiry_fails =
 			!archived_expire(&place->storage, view->history.name, settings->interval_ns,
@@ -374,7 +373,7 @@ destination_store_backup(Destination *place, uint64_t index)
 				   ? SEND_UNDECIDED
 				   : SEND_DONE;
 	/* If the members' passwords differ, the leader's counts, because it stores the parts. */
-	if (chain->read_failures > 0 && !position.is_leader && !destination_is_flat(place))
+	if (chain->is_locked && !position.is_leader && !destination_is_flat(place))
 		return destination_fail(
 			place, "another member's files are unreadable: check the password and permissions");
 	backup_name(name, index);

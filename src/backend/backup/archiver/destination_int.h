@@ -51,8 +51,8 @@ extern SendResult owner_refuse(Destination *place, const char *why);
 extern SendResult markers_check(Destination *place, bool has_files, bool claims);
 
 /* ---- scrub.c ---- */
-/* In a check, spends the credit.  Returns the last index before a bad part, or UINT64_MAX. */
-extern uint64_t scrub_parts(Destination *place, const ArchivedFiles *listed, uint64_t base);
+/* In a check, spends the credit.  Returns false if the storage has failed to read a part. */
+extern bool scrub_parts(Destination *place, const ArchivedFiles *listed, uint64_t base);
 
 /* ---- chain.c ---- */
 /* Compares a listing with this member's Raft log, and finds out how far it restores. */

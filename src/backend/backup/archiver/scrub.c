@@ -53,60 +53,48 @@ scrub_choose(const Scrub *scrub, const ArchivedFiles *listed, uint64_t base, Scr
 		batch->count++;
 		batch->missing += file->first_index + file->last_index;
 		credit -= (int64_t) Max(file->bytes, SCRUB_PART_COST);
-		if (file->bytes == 0 || file->last_index <= scrub->suspect_index)
+		if (file->bytes == 0 || file->first_index <= scrub->suspect_index)
 			break;
 	}
 }
 
-static void
-scrub_read(Destination *place, Scrub *scrub, ScrubBatch *batch)
-{
-	bool is_read = storage_get_heads(&place->storage, place->view->history.name, batch->names,
-									 READ_BYTES_MAX, scrub_add, batch);
-	uint32_t failures = archived_compare(&batch->last, &scrub->next) == 0 ? scrub->failures : 0;
-
-	scrub->credit -= (int64_t) Max(batch->bytes, (uint64_t) batch->count * SCRUB_PART_COST);
-	scrub->failures = 0;
-	if (is_read && batch->missing == 0 && batch->stream.offset == 0)
-		scrub->next =
-			(ArchivedFile){batch->last.first_index, .last_index = batch->last.last_index + 1};
-	else if (batch->count > 1)
-		scrub->suspect_index = batch->last.last_index;
-	else
-	{
-		scrub->next = batch->last;
-		scrub->suspect_index = Max(scrub->suspect_index, batch->last.last_index);
-		scrub->failures = is_read && (batch->bytes > 0 || !storage_is_remote(&place->storage))
-							  ? OMITTED_CHECKS
-							  : failures + 1;
-	}
-	if (failures < OMITTED_CHECKS && scrub->failures >= OMITTED_CHECKS)
-		log_error("an archived WAL part is corrupt or unreadable: only a later backup will restore",
-				  LOG_TEXT("file", archived_name(&scrub->next, (char[PART_NAME_BYTES]){0})));
-}
-
-uint64_t
+/* A failed request costs no credit, so the check that meets a bad part also identifies it. */
+bool
 scrub_parts(Destination *place, const ArchivedFiles *listed, uint64_t base)
 {
 	Scrub *scrub = &place->view->chain.scrub;
 
-	/* A part that fails is read once per check. */
-	for (bool goes_on = place->file == NULL; goes_on && scrub->credit > 0;
-		 goes_on = scrub->failures == 0)
+	for (int failures = 0; place->file == NULL && scrub->credit > 0;)
 	{
 		ScrubBatch batch = {.count = 0};
+		bool is_read;
 
 		/* Later parts may still be on their way, and a round must end although more arrive. */
 		if (scrub->next.last_index == 0)
 			scrub->end_index = place->sent_index;
 		scrub_choose(scrub, listed, base, &batch);
-		if (batch.count > 0)
-			scrub_read(place, scrub, &batch);
-		else
+		is_read = storage_get_heads(&place->storage, place->view->history.name, batch.names,
+									READ_BYTES_MAX, scrub_add, &batch);
+		if (batch.count == 0)
 			*scrub = (Scrub){.rounds = scrub->rounds + 1};
+		else if (is_read && batch.missing == 0 && batch.stream.offset == 0)
+		{
+			scrub->credit -= (int64_t) Max(batch.bytes, (uint64_t) batch.count * SCRUB_PART_COST);
+			scrub->next = batch.last;
+			scrub->next.last_index++;
+			scrub->is_stuck = scrub->is_undelivered = false;
+			failures = 0;
+		}
+		else if (failures++ == 0)
+			scrub->suspect_index = Max(scrub->suspect_index, batch.last.first_index);
+		else
+		{
+			scrub->credit -= is_read ? (int64_t) batch.bytes : 0;
+			scrub->next = batch.last;
+			scrub->is_stuck = true;
+			scrub->is_undelivered = !is_read || batch.bytes == 0;
+			return is_read;
+		}
 	}
-	place->view->doubts += scrub->failures > 0;
-	if (scrub->failures < OMITTED_CHECKS || scrub->next.last_index <= base)
-		return UINT64_MAX;
-	return Max(base, scrub->next.first_index - 1);
+	return true;
 }

@@ -57,7 +57,8 @@ advance_archived(Archiver *archiver)
 
 	if (!chain->is_own || chain->reach == 0 || chain->has_gap ||
 		(archiver->settings.kind->has_histories && view->standing != STANDING_CURRENT) ||
-		view->was_refused)
+		view->was_refused ||
+		(archiver->archived.index == 0 && schedule_is_pending(&archiver->schedule)))
 		return false;
 	if (own->has_leader && chain->base.last_index <= own->applied.index &&
 		own->applied.index <= chain->reach)

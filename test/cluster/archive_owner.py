@@ -485,11 +485,32 @@ def test_successor_with_another_token(site):
     assert pods.state()[0] == [b"key-early", b"key-later"]
 
 
+def add_successors(pods, count):
+    """Each is a copy of the last directory, and replaces it."""
+    for _ in range(count):
+        last = pods.histories()[-1]
+        number, end = int(last.name[:8]), max(int(path.stem[-16:], 16) for path in last.glob("0*"))
+        shutil.copytree(last, last.with_name("%08d%s%016x" % (number + 1, last.name[8:-16], number + 1)))
+        (pods.archive / ("lineage-%d-%x-%d-%x-0-%x-0" % (number + 1, number + 1, number, int(last.name[-16:], 16), end))).touch()
+
+
+@pytest.mark.long
+def test_automatic_restore_does_not_visit_earlier_histories(site):
+    """The number of its polls varies, so this counts the directories that any run of rclone names."""
+    pods = started(site, RESTORE)
+    archived(pods.seed, pods.put(b"key"))
+    pods.lose_all()
+    add_successors(pods, 24)
+    earlier, calls = pods.histories()[:-1], len(pods.calls())
+    assert pods.come_back()[0] == [b"key"]
+    assert sum(any(path.name in call for call in pods.calls()[calls:]) for path in earlier) <= 3
+
+
 def test_repeated_restores_with_new_tokens(site):
     """[restore-19] The commands need no token, and earlier histories add no runs of rclone."""
     pods = started(site)
     for number in 1, 2, 3:
-        archived(pods.seed, pods.put(b"key-%d" % number))
+        archived(pods.seed, revision := pods.put(b"key-%d" % number))
         pods.lose_all()
         if number < 3:
             restore_by_hand(pods, *pods.remote, token="token-%d" % number)
@@ -497,22 +518,15 @@ def test_repeated_restores_with_new_tokens(site):
             pods.begin(1)
     assert pods.offline("changes").returncode == 0
 
-    def runs():
+    def runs(*target):
         calls = len(pods.calls())
-        ended = pods.offline("rehearse")
+        ended = pods.offline("rehearse", *target)
         assert ended.returncode == 0 and pods.histories()[-1].name in ended.stderr, ended.stderr
         return sum(not call.startswith(("rcat", "delete")) for call in pods.calls()[calls:])
 
-    def add_successor():
-        last = pods.histories()[-1]
-        number, end = int(last.name[:8]), max(int(path.stem[-16:], 16) for path in last.glob("0*"))
-        shutil.copytree(last, last.with_name("%08d%s%016x" % (number + 1, last.name[8:-16], number + 1)))
-        (pods.archive / ("lineage-%d-%x-%d-%x-0-%x-0" % (number + 1, number + 1, number, int(last.name[-16:], 16), end))).touch()
-
-    before = runs()
-    for _ in range(24):
-        add_successor()
-    assert runs() == before
+    before = runs(), runs("--to-revision=%d" % revision)
+    add_successors(pods, 24)
+    assert (runs(), runs("--to-revision=%d" % revision)) == before
     restore_by_hand(pods, *pods.remote, token="last")
     pods.seed.flags.append("--archive-remote=")
     pods.begin(1)

@@ -105,8 +105,7 @@ differs_at(Catalog *catalog, CatalogHistory *source, CatalogHistory *other, int6
 	LogMatch match;
 
 	if (other->id != source->id)
-		return find_writer(catalog, source->id, revision, other) != other->id &&
-			   find_writer(catalog, other->id, revision, source) != source->id &&
+		return find_writer(catalog, other->id, revision, source) != source->id &&
 			   find_writer(catalog, source->id, revision, NULL) !=
 				   find_writer(catalog, other->id, revision, NULL);
 	/* After a rollback of all volumes, one history has two branches. */
@@ -127,9 +126,12 @@ revision_find_rival(Catalog *catalog, const CatalogHistory *current, CatalogHist
 	{
 		CatalogHistory *other = &catalog->histories[i - 1];
 
+		/* An ancestor that shares the revision is known from the records, without a request. */
 		if (other != source &&
 			(other->token == catalog->token || lineage_follows(catalog, current, other)) &&
 			catalog_measure(catalog, other)->has_files &&
+			(other->id == source->id ||
+			 find_writer(catalog, source->id, revision, other) != other->id) &&
 			may_have_reached(catalog, other, revision) &&
 			differs_at(catalog, source, other, revision))
 		{

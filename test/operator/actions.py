@@ -279,8 +279,8 @@ class Operator:
         for machine, (path, _) in world.volume_copies.items():
             subprocess.run(["cp", "-a", machine.data, path], check=True)
 
-    def revert_volumes(self) -> None:
-        """The abandoned volumes never return, because Raft cannot survive a rollback of only some members."""
+    def revert_volumes(self, how: str = "") -> None:
+        """The abandoned volumes never return, because Raft cannot survive a rollback of only some members.  A single node may be "forced"."""
         world = self.world
         if not world.volume_copies:
             return
@@ -293,6 +293,14 @@ class Operator:
         for number, write in world.acknowledged.items():
             if number > world.copied_after and write.machine in world.production:
                 write.history = None
+        if how == "forced" and len(world.volume_copies) == 1:
+            machine, = world.volume_copies
+            self.flag(machine)
+            self.start(machine)
+            self.unflag(machine)
+            # The client has seen the abandoned writes, as before a restore.
+            if not machine.volume.repeats_flag:
+                machine.volume.restored_after = world.count
 
     def set_aside(self, machine: Machine, printed: Printed | None = None) -> None:
         self.stop(machine)

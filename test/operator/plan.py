@@ -253,7 +253,8 @@ class Procedures:
 
     def revert(self) -> list[str]:
         meanwhile = self.chooser.choice([list, self.full_restart, self.outlast_retention, self.lose_everything])()
-        return ["copy-volumes", *each("start", self.members), "write", *meanwhile, "audit", "revert-volumes", *each("start", self.shuffled()),
+        how = self.maybe(["forced"]) if len(self.members) == 1 else []
+        return ["copy-volumes", *each("start", self.members), "write", *meanwhile, "audit", " ".join(["revert-volumes", *how]), *each("start", self.shuffled()),
                 *["write"] * self.chooser.choice([0, 1, 8])]
 
     def outlast_retention(self) -> list[str]:
@@ -395,10 +396,12 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
     chooser = random.Random(seed)
     # It has its own generator, so that it changes no step of a seed.
     distance = {"revision-skip": "1000000"} if random.Random("revision-skip %d" % seed).random() < 0.25 else {}
+    # It is longer than any clock is wrong, so the checks of old revisions still hold.
+    retention = {"retention": "720h"} if random.Random("retention %d" % seed).random() < 0.25 else {}
     if is_archive_seed(seed):
         plan = generate_for_archive(chooser, has_rclone, has_old)
-        return plan if "from" in plan.setup else Plan(plan.setup | distance, plan.steps)
-    setup = choose_setup(chooser, has_etcd, has_old)
+        return Plan(plan.setup | retention | ({} if "from" in plan.setup else distance), plan.steps)
+    setup = choose_setup(chooser, has_etcd, has_old) | retention
     if setup.get("from") != "old":
         setup |= distance
     if seed % 2 and "from" not in setup:            # not a draw, which would change the seed's steps

@@ -24,6 +24,7 @@ from world import World
 ATTEMPTS = 3                    # of each remedy for each machine: it may work only after another one
 NO_LEADER = "etcdserver: no leader"
 COMMANDS_MAX = 3                # printed commands on one machine until the cluster serves
+REPAIR_IS_PAUSED = "taking a backup later, or after a restart"
 CHOICE_IS_DUE = "two current histories|a copy of this cluster has written|has replaced this one"
 
 
@@ -306,7 +307,7 @@ def repair_archive(operator: Operator, machine: Machine) -> None:
         advice.new_archive(operator, machine, log)
     elif "give a new password an empty location" in log and not operator.world.bucket.files():
         replace_bucket(operator)
-    elif operator.world.has_broken_archive and machine.reports("archive-behind") and not machine.archived_revision():
+    elif operator.world.has_broken_archive and REPAIR_IS_PAUSED in log and machine.reports("archive-behind") and not machine.archived_revision():
         advice.restart(operator, machine)
 
 

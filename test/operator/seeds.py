@@ -66,6 +66,7 @@ def test_fresh_seeds(program, directory, run_tap):
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [
     "members=1 state=auto archive=crypt auto-restore=yes: audit; copy-volumes; start m1; audit; revert-volumes; start m1; audit; recover m1",
+    "members=1 state=auto retention=720h: write; copy-volumes; start m1; write; write; revert-volumes forced; write; recover m1",
     "members=1 state=auto archive=bucket auto-restore=yes: stage empty; crash staging; unmount m1; clock m1 behind; start m1; settle; audit; "
     "remount m1; recover m1",
     "members=1 state=auto archive=yes: schedule short; stop m1; start m1; outlast; lifecycle backups; spot-audit; recover m1",
@@ -75,8 +76,8 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=3 state=auto archive=bucket auto-restore=yes: mark; audit; stop m1; stop m2; stop m3; set-aside m1; set-aside m2; target revision; "
     "recover m1,m2,m3; write",
     "members=1 state=auto archive=command: audit; snapshot; wipe m1; restore m1 both 1 m1; start m1; audit; snapshot; read-archive 0 1 2 3"],
-    ids=["reverted-volume", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy", "failed-restores", "forgotten-member",
-         "command-and-readers"])
+    ids=["reverted-volume", "reverted-and-forced", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy",
+         "failed-restores", "forgotten-member", "command-and-readers"])
 def test_archive_plan(program, directory, steps):
     """Shorter than the archive seeds, which the long tier runs."""
     if not re.search("archive=(yes|command)", steps) and not shutil.which("rclone"):

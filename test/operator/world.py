@@ -149,6 +149,8 @@ class World:
             machine.settings["auth-token"] = "jwt,sign-method=HS256,ttl=1h,priv-key=" + self.jwt_key
         if "revision-skip" in self.setup:
             machine.settings["revision-skip"] = self.setup["revision-skip"]
+        if "retention" in self.setup:
+            machine.settings["auto-compaction-retention"] = self.setup["retention"]
         if not is_production:
             return
         if "members-file" in self.setup:

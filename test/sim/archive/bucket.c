@@ -300,6 +300,13 @@ memory_list_all(Storage *storage, StorageVisitor *visit, void *arg)
 	return good && responds(storage);
 }
 
+/* A crypt remote fails on it, but delivers the others.  It has no checksums, so a put compares sizes. */
+static bool
+is_undecryptable(const Object *object)
+{
+	return object->is_damaged && world.seed % 2 == 1;
+}
+
 static bool
 memory_get(Storage *storage, const char *directory, const char *names, uint64_t offset,
 		   uint64_t bytes, StorageSink *sink, void *arg)
@@ -311,8 +318,7 @@ memory_get(Storage *storage, const char *directory, const char *names, uint64_t 
 	{
 		const Object *object = objects_find(objects_at(storage->path), directory, name);
 
-		/* A crypt remote fails on a damaged object, but still delivers the others. */
-		if (object != NULL && object->is_damaged && world.seed % 2 == 1)
+		if (object != NULL && is_undecryptable(object))
 			has_failed = true;
 		/* rclone takes a failed HEAD for an absent object. */
 		else if (object != NULL && offset < object->content.length && responds(storage))
@@ -349,7 +355,8 @@ memory_put(Storage *storage, const char *directory, const char *names, const cha
 		if (there != NULL)
 			has_failed |=
 				there->content.length != file->content.length ||
-				memcmp(there->content.data, file->content.data, file->content.length) != 0;
+				(!is_undecryptable(there) &&
+				 memcmp(there->content.data, file->content.data, file->content.length) != 0);
 		else if (request(storage, file->weight) &&
 				 objects_weight(objects) + file->weight <= world.bucket_bytes)
 			objects_put(objects, directory, *file);

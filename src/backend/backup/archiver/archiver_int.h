@@ -237,7 +237,7 @@ typedef struct Chain
 	ArchivedFile unreadable;            /* the first such part after the backup */
 	uint32_t read_failures;             /* consecutive */
 	uint32_t unread_ends;               /* the same, for the last part before it was compared */
-	uint32_t unread_parts;              /* the same, for staged parts that were there already */
+	uint32_t unread_parts;              /* the same, for copies that met an unreadable part */
 	PartHeader recent[BATCH_PARTS_MAX]; /* stored parts that are yet to be read back */
 	uint32_t recent_count;
 	Scrub scrub;

@@ -424,7 +424,6 @@ chain_extend(Chain *chain, const PartHeader *part, bool is_read_back)
 		chain->recent_count--;
 	chain->recent[chain->recent_count++] = *part;
 	chain->last_index = Max(chain->last_index, part->last_index);
-	chain->unread_parts = 0;
 	chain->replay_bytes += part->last_index > chain->base.last_index ? part->records_bytes : 0;
 	if (chain->reach == 0 || part->first_index > chain->reach + 1)
 		return;

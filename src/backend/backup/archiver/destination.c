@@ -229,7 +229,7 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 	Storage staging = place->settings->staging;
 	PartHeader own[BATCH_PARTS_MAX];
 	SendResult result = destination_is_flat(place) ? destination_examine(place) : SEND_DONE;
-	uint32_t done;
+	uint32_t done, unread = view->chain.unread_parts;
 
 	Assert(0 < count && count <= BATCH_PARTS_MAX);
 	if (result != SEND_DONE)
@@ -257,6 +257,7 @@ destination_copy_parts(Destination *place, const ArchivedFile *parts, uint32_t c
 			result = destination_settle_part(place, &parts[done], &own[done]);
 		done += Max(found, 1);
 	}
+	view->chain.unread_parts = view->chain.unread_parts != unread ? view->chain.unread_parts : 0;
 	return result;
 }
 

@@ -502,7 +502,8 @@ def test_automatic_restore_does_not_visit_earlier_histories(site):
     pods.lose_all()
     add_successors(pods, 24)
     earlier, calls = pods.histories()[:-1], len(pods.calls())
-    assert pods.come_back()[0] == [b"key"]
+    pods.begin(1)
+    assert pods.state()[0] == [b"key"]
     assert sum(any(path.name in call for call in pods.calls()[calls:]) for path in earlier) <= 3
 
 

@@ -246,7 +246,11 @@ def check_retention(world: World, archive: str, revision: int | None = None) -> 
     """With daily backups, a run is far shorter than the recovery window, so a revision that was restorable stays so."""
     def restores(wanted: int) -> bool:
         """After a rollback of all volumes, a restore asks which directory is meant."""
-        failure = restore(world, copy_archive(world, archive), "right", "--to-revision=%d" % wanted)
+        arguments = copy_archive(world, archive), "right", "--to-revision=%d" % wanted
+        failure = restore(world, *arguments)
+        if failure and "another cluster ran at the same time" in failure:
+            world.run_shell(commands_in(failure, "snapshot choose")[0].text, "proof")
+            failure = restore(world, *arguments)
         choices = commands_in(failure, "snapshot restore") if failure and "another history has reached it too" in failure else []
         for choice in choices:
             shutil.rmtree(world.proof.data, ignore_errors=True)

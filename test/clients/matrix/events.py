@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import dataclasses
 import os
+import pathlib
 import shutil
 import subprocess
 from collections.abc import Callable, Sequence
@@ -132,7 +133,10 @@ def force(stage: Stage, survivor: Member) -> None:
 
 @event("Restore")
 def restore(stage):
-    members = stage.boot()
+    """With JWTs, which outlive their cluster.  The other recoveries have simple tokens."""
+    key = pathlib.Path(stage.directory, "jwt.key")
+    key.write_text("k" * 32)
+    members = stage.boot("--auth-token=jwt,sign-method=HS256,priv-key=%s,ttl=1h" % key)
     raise_term(stage)
     stage.attach_as_users()
     path = os.path.join(stage.directory, "saved.db")

@@ -150,7 +150,7 @@ class Stage:
         self.cleanup.callback(player.stop)
         return player
 
-    def launch(self, player: Player, password: bool, tls: bool = False) -> None:
+    def launch(self, player: Player, password: bool, tls: bool = False, is_repeated: bool = False) -> None:
         """Returns when all its parts work."""
         actor, begin = player.actor, len(player.lines)
         player.uses_password, player.uses_tls = password, tls or password and actor.password_needs_tls
@@ -170,7 +170,11 @@ class Stage:
             self.show(player, "kept", "%d" % next(player.numbers))
             self.show(player, "kept", "%d" % next(player.numbers))
         except Failure as failure:
-            raise Failure("%s: %s; it said %s" % (actor.name, failure, player.lines[-8:])) from None
+            if is_repeated or not self.server.is_etcd:
+                raise Failure("%s does not start on %s: %s; it said %s" % (actor.name, self.server.program, failure, player.lines[-8:])) from None
+            # A lagging member of etcd can refuse a new token, and grpc-proxy hides that refusal of a watch.
+            player.stop()
+            self.launch(player, password, tls, is_repeated=True)
 
     def attach(self, start: Callable[[Player], None]) -> None:
         """The event begins when this returns."""

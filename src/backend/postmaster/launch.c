@@ -162,7 +162,7 @@ run_child(ProcKind kind, const Connection *connection)
 		case PROC_WALWRITER:
 			walwriter_main();
 		case PROC_APPLIER:
-			applier_main();
+			applier_main(datadir_log_unerased);
 		case PROC_PAGER:
 			pager_main();
 		case PROC_CHECKPOINTER:

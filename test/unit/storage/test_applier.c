@@ -722,7 +722,7 @@ test_compaction_is_asked_for(void **state)
 	node_destroy(node);
 }
 
-/* Plays the checkpointer: takes the root and finishes what was asked for. */
+/* Plays the checkpointer, which takes the root and finishes what was asked for, and the erasure. */
 static void
 finish_checkpoint(Node *node)
 {
@@ -733,6 +733,7 @@ finish_checkpoint(Node *node)
 	settle(node);
 	atomic_store(&node->shm->positions->durable_root, node->shm->checkpoint_root->root.number);
 	atomic_store(&requests->checkpoint_done, wanted);
+	requests->erasure.pages_done = requests->erasure.wal_done = requests->erasure.wanted;
 }
 
 /*

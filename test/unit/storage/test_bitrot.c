@@ -137,7 +137,14 @@ read_pages(Read *read)
 		if (status != RUSD_OK)
 			return status == RUSD_END ? RUSD_OK : status;
 		while ((status = tree_walk_next(&walk, &page)) == RUSD_OK)
-			emit(read, &page->kind, page_length(page->number) - offsetof(PageHeader, kind));
+		{
+			uint8_t sealed[PAGE_BYTES];
+
+			/* The file must have exactly what a frame becomes when it is written. */
+			page_seal(sealed, page);
+			emit(read, page_is_frame(read->node->shm, page) ? sealed : (const uint8_t *) page,
+				 page_length(page->number));
+		}
 		if (status != RUSD_END)
 			return status;
 	}

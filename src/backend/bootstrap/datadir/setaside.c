@@ -15,6 +15,7 @@
 #include "rusd.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,6 +32,7 @@
 #include "etcdformat/etcddir/etcddir.h"
 #include "replication/membership/olddata.h"
 #include "storage/pagecache/checkpoint.h"
+#include "storage/wal/repair.h"
 #include "storage/wal/segment.h"
 
 #define COLLECTED DATADIR_SETTING_ASIDE "/" MEMBER_FOLDER
@@ -420,4 +422,31 @@ datadir_set_aside(void (*report)(const char *path))
 	(void) rmdir(member);
 	finish_set_aside();
 	return result_count;
+}
+
+#define UNERASED "these files may hold removed data, and a defragmentation does not erase them"
+
+static bool
+log_if_unerased(void *directory, int, const char *name)
+{
+	char path[PATH_MAX + NAME_MAX];
+
+	(void) snprintf(path, sizeof(path), "%s/%s", (const char *) directory, name);
+	if (fnmatch("@(" DATADIR_ETCD_OLD "|" DATADIR_SET_ASIDE "*|" WAL_SET_ASIDE_PREFIX
+				"*|" OLDDATA_PREFIX "*.old|" DAMAGED_FILE "|" ARCHIVE_FOLDER ")",
+				name, FNM_EXTMATCH) == 0)
+		log_warn(UNERASED, LOG_TEXT("path", path));
+	else if (fnmatch("@(" MEMBER_FOLDER "|" SNAP_FOLDER "|" WAL_FOLDER ")", name, FNM_EXTMATCH) ==
+			 0)
+		(void) fs_each(AT_FDCWD, path, log_if_unerased, path);
+	return true;
+}
+
+void
+datadir_log_unerased(void)
+{
+	(void) fs_each(AT_FDCWD, config.data_dir, log_if_unerased,
+				   (void *) (uintptr_t) config.data_dir);
+	if (*config.archive_dir != '\0')
+		log_warn(UNERASED, LOG_TEXT("path", config.archive_dir));
 }

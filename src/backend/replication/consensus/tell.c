@@ -312,6 +312,7 @@ tell_log_needed(const Consensus *c)
 	const Raft *raft = &c->raft;
 	uint64_t spare = c->options.catchup_entries;
 	uint64_t needed = raft->last_index + 1 - Min(spare, raft->last_index);
+	uint64_t lacked = UINT64_MAX;
 
 	for (uint32_t i = 0; raft->role == ROLE_LEADER && i < raft->configuration.member_count; i++)
 	{
@@ -320,8 +321,11 @@ tell_log_needed(const Consensus *c)
 		if (progress->id != raft->member_id &&
 			!configuration_has_witness_at(&raft->configuration, i) &&
 			progress->silent_ticks <= raft->options.election_ticks)
-			needed = Min(needed, Max(progress->match, progress->on_its_way) + 1);
+			lacked = Min(lacked, Max(progress->match, progress->on_its_way) + 1);
 	}
+	needed = Min(needed, lacked);
+	atomic_store_explicit(&c->shm->positions->log_lacked, raft->leader_id == 0 ? 0 : lacked,
+						  memory_order_relaxed);
 	/*
 	 * UINT64_MAX means that no part of the log is needed.  If this member itself has to fetch a
 	 * state, its log has no entries that others need, and the state needs the disk space.

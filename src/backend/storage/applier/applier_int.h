@@ -53,6 +53,8 @@ typedef struct Later
 typedef enum DefragmentState
 {
 	DEFRAGMENT_NONE,
+	DEFRAGMENT_DEFERRED, /* like DEFRAGMENT_ERASE, but the response has been sent */
+	DEFRAGMENT_ERASE,
 	DEFRAGMENT_CHECKPOINT_BEFORE, /* makes dead pages free */
 	DEFRAGMENT_MOVE,
 	DEFRAGMENT_CHECKPOINT_AFTER /* makes it possible to cut the end of the data file */
@@ -211,6 +213,8 @@ struct Applier
 	uint32_t defragment_failures; /* the number of checkpoints that had no room */
 	uint64_t defragment_end;      /* the value of pages_end when the pass began */
 	uint64_t defragment_free;     /* the same of pages_free */
+	uint64_t defragment_unsealed; /* ShmErasure.unsealed of the previous round, or 0 */
+	void (*log_unerased)(void);   /* may be NULL */
 	RevisionTimes times;
 	DeleteLog deletes;
 	uint64_t batch_began_ns;

@@ -94,7 +94,7 @@ exit_if_page_is_corrupt(const Applier *applier, Status status)
 }
 
 does_not_return void
-applier_main(void)
+applier_main(void (*log_unerased)(void))
 {
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
 	int64_t quota = config_quota() == UINT64_MAX ? -1 : (int64_t) config_quota();
@@ -108,6 +108,7 @@ applier_main(void)
 	exit_if_page_is_corrupt(NULL, status);
 	if (status != RUSD_OK)
 		log_stop("could not open the store", LOG_TEXT("error", status_text(status)));
+	applier->log_unerased = log_unerased;
 	applier_load_times(applier);
 	(void) config_auto_compaction(&config, &applier->times.retention_ns, &(uint64_t){0});
 	if (config_gate("CompactHashCheck"))

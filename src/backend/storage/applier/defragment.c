@@ -1,7 +1,8 @@
 /*
  * defragment.c
  *	  Defragmentation: makes a checkpoint, moves pages towards the beginning of the file between
- *	  batches, and makes another checkpoint.  Repeats this while the file becomes shorter.
+ *	  batches, and makes another checkpoint.  Repeats this while the file becomes shorter, and
+ *	  then has removed data erased (doc/internals/erasure.md).
  *
  * Process applier.  Each step is small, so that no batch waits long.
  *
@@ -10,8 +11,10 @@
 #include "rusd.h"
 
 #include "applier_int.h"
+#include "base/ipc/latch.h"
 #include "base/ipc/ring.h"
 #include "base/ipc/root.h"
+#include "base/port/smallfile.h"
 #include "base/utils/log.h"
 
 /* The largest number of passes over the data file.  Each pass leaves fewer holes in it. */
@@ -32,14 +35,15 @@ defragment_begin(Applier *applier, const EntryHeader *header)
 	if (!request_is_ours(applier, &header->id))
 		return;
 	later_add(applier, header->id.slot, &reply, INT64_MAX);
-	if (applier->defragment != DEFRAGMENT_NONE)
-		return; /* this request is answered when the defragmentation under way ends */
+	if (applier->defragment == DEFRAGMENT_CHECKPOINT_BEFORE ||
+		applier->defragment == DEFRAGMENT_MOVE)
+		return; /* a later stage would miss the latest compaction, and so starts again */
 	log_info("starting defragmentation",
 			 LOG_UNSIGNED("pages-end", store_root(applier->store)->pages_end),
 			 LOG_UNSIGNED("pages-used", store_root(applier->store)->pages_used));
 	applier->defragment = DEFRAGMENT_CHECKPOINT_BEFORE;
 	applier->defragment_passes = 0;
-	applier->defragment_failures = 0;
+	applier->defragment_unsealed = applier->defragment_failures = 0;
 }
 
 static void
@@ -71,7 +75,7 @@ begin_pass(Applier *applier)
 }
 
 static void
-end_pass(Applier *applier)
+end_pass(Applier *applier, ShmErasure *erasure)
 {
 	const RootState *root = store_root(applier->store);
 
@@ -94,7 +98,56 @@ end_pass(Applier *applier)
 			 LOG_UNSIGNED("pages-used", root->pages_used),
 			 LOG_UNSIGNED("passes", applier->defragment_passes));
 	store_forget_size(applier->store);
+	erasure->deadline_ns = applier->clock->monotonic_ns(applier->clock) + ERASURE_TIMEOUT_NS;
+	erasure->wanted++;
+	latch_set(&applier->shm->latches[PROC_CHECKPOINTER]);
+	latch_set(&applier->shm->latches[PROC_WALWRITER]);
+	applier->defragment = DEFRAGMENT_ERASE;
+}
+
+/* [applier-12] Responds, after recording durably whether anything remains to be erased. */
+static Status
+end_erasure(Applier *applier, FileOps *fs, bool is_done)
+{
+	int result =
+		is_done ? fs->unlink(fs, ERASE_FILE) : fs_write_small(fs, ERASE_FILE, O_CREAT, "", 0);
+
+	if ((result < 0 && !(is_done && result == -ENOENT)) || (result = fs->sync_dir(fs, ".")) < 0)
+		return fs_status(result);
+	if (applier->log_unerased != NULL && applier->defragment == DEFRAGMENT_ERASE)
+		applier->log_unerased();
+	log_info(is_done ? "erased removed data from the data file and the WAL"
+					 : "removed data is still in use: it will be erased when it is released");
 	defragment_end_all(applier);
+	applier->defragment = is_done ? DEFRAGMENT_NONE : DEFRAGMENT_DEFERRED;
+	return RUSD_OK;
+}
+
+/* Unsealed pages are moved in rounds, as long as their number falls. */
+static Status
+await_erasure(Applier *applier, const ShmErasure *erasure, bool is_idle)
+{
+	bool has_pages = erasure->pages_done != erasure->wanted;
+	bool is_done = !has_pages && erasure->wal_done == erasure->wanted;
+
+	/* The checkpointer may be waiting for pages that a reader has released. */
+	if (has_pages && is_idle && store_make_room(applier->store, 0))
+		store_publish_counts(applier->store);
+	if (!has_pages && erasure->status != RUSD_OK)
+		return (Status) erasure->status;
+	if (!has_pages && erasure->unsealed > 0)
+	{
+		if (applier->defragment_unsealed != 0 && erasure->unsealed >= applier->defragment_unsealed)
+			return RUSD_NO_ROOM;
+		applier->defragment_unsealed = erasure->unsealed;
+		applier->defragment_passes = 0;
+		begin_pass(applier);
+		return RUSD_OK;
+	}
+	if (is_done || (applier->defragment == DEFRAGMENT_ERASE &&
+					applier->clock->monotonic_ns(applier->clock) >= erasure->deadline_ns))
+		return end_erasure(applier, applier->fs, is_done);
+	return RUSD_AGAIN;
 }
 
 static void
@@ -112,13 +165,14 @@ meet_full_disk(Applier *applier)
 Status
 defragment_step(Applier *applier, uint64_t promised, bool *did)
 {
+	ShmErasure *erasure = &applier->shm->requests->erasure;
 	bool done;
 	Status status;
 
 	if (applier->defragment == DEFRAGMENT_NONE)
 		return RUSD_OK;
 	/* A compaction that the defragmentation waits for may need a checkpoint too. */
-	if (checkpoint_has_failed(applier))
+	if (applier->defragment > DEFRAGMENT_ERASE && checkpoint_has_failed(applier))
 	{
 		meet_full_disk(applier);
 		*did = true;
@@ -154,10 +208,15 @@ defragment_step(Applier *applier, uint64_t promised, bool *did)
 		case DEFRAGMENT_CHECKPOINT_AFTER:
 			if (!checkpoint_is_done(applier))
 				return RUSD_OK;
-			end_pass(applier);
+			end_pass(applier, erasure);
 			break;
 		default:
-			return RUSD_OK;
+			if ((status = await_erasure(applier, erasure, !*did)) == RUSD_AGAIN)
+				return RUSD_OK;
+			if (status == RUSD_OK)
+				break;
+			log_warn("could not erase removed data", LOG_TEXT("error", status_text(status)));
+			defragment_cancel(applier, status == RUSD_NO_ROOM ? RUSD_NOSPACE : status);
 	}
 	*did = true;
 	return RUSD_OK;

@@ -167,7 +167,8 @@ move_chain(TreeWriter *writer, uint64_t *page, uint64_t *birth, uint64_t length,
 	uint64_t at = *page;
 	uint64_t at_birth = *birth;
 	/* A copy beside another half makes a page free.  That is not worth the copy of a longer chain. */
-	bool high = length <= TREE_HALF_BYTES && space_can_join(writer->space, *page);
+	bool high = (length <= TREE_HALF_BYTES && space_can_join(writer->space, *page)) ||
+				*birth <= bounds->unsealed_birth;
 	uint8_t *bytes;
 	uint64_t old_page = *page;
 	uint64_t old_birth = *birth;
@@ -313,7 +314,10 @@ move_path(TreeWriter *writer, TreePath *path, const TreeMoveBounds *bounds)
 		status = move_leaf_chains(writer, path, bounds);
 	for (int step = 0; step < path->depth && status == RUSD_OK; step++)
 	{
-		if (!space_can_lower(writer->space, path->steps[step].page->header.number, bounds->limit) ||
+		const PageHeader *page = &path->steps[step].page->header;
+
+		if ((page->birth > bounds->unsealed_birth &&
+			 !space_can_lower(writer->space, page->number, bounds->limit)) ||
 			!tree_move_has_room(writer, 0, bounds))
 			continue;
 		if (step > 0)

@@ -300,11 +300,12 @@ Status
 checkpointer_step(Checkpointer *checkpointer)
 {
 	bool released = release_step(checkpointer);
-	Status status = turn(checkpointer);
+	Status erased = scrub_erase_step(checkpointer);
+	Status status = erased == RUSD_IO ? RUSD_IO : turn(checkpointer);
 
 	if (status == RUSD_NO_ROOM && no_room(checkpointer) != RUSD_OK)
 		return RUSD_IO;
-	return status == RUSD_AGAIN && released ? RUSD_OK : status;
+	return status == RUSD_AGAIN && (released || erased == RUSD_OK) ? RUSD_OK : status;
 }
 
 bool

@@ -7,7 +7,7 @@
  * newpages.c      writes the new pages of a root into the data file
  * blocks.c        gives the data file room before it is needed
  * release.c       lets pages that are in the file leave their frames
- * scrub.c         verifies the last checkpoint on disk
+ * scrub.c         verifies the last checkpoint on disk, and erases free pages
  * generation.c    puts the file of a received snapshot in the place of the data file
  *
  * src/backend/storage/pagecache/checkpoint_int.h
@@ -146,7 +146,8 @@ struct Checkpointer
 	/* The files of this generation are removed when nobody reads their pages any more. */
 	uint64_t old_generation;
 	bool has_old;
-	uint64_t check_file_ns; /* when checkpointer_check_file() is due */
+	uint64_t check_file_ns;                         /* when checkpointer_check_file() is due */
+	uint64_t erase_request, erase_root, erase_next; /* ShmErasure.wanted; the durable root then */
 
 	/* The fields from here on are about the checkpoint that is under way. */
 	uint64_t wanted; /* the value of checkpoint_wanted when it began */
@@ -201,7 +202,12 @@ extern Status newpages_count(Checkpointer *checkpointer);
 extern Status newpages_write(Checkpointer *checkpointer);
 extern Status newpages_sync(Checkpointer *checkpointer);
 
+/* ---- scrub.c: RUSD_AGAIN if it is idle or waits, and RUSD_IO after a failed sync ---- */
+extern Status scrub_erase_step(Checkpointer *checkpointer);
+
 /* ---- release.c ---- */
+/* Sets the number of the page, or those of its halves if it is split, and returns their count. */
+extern uint32_t release_parts(const Checkpointer *checkpointer, uint64_t page, uint64_t numbers[2]);
 /* Notes that the disk has received the pages of this checkpoint before this offset of the file. */
 extern void release_received(Checkpointer *checkpointer, uint64_t end);
 /* Do many frames have pages that can leave only after another checkpoint? */

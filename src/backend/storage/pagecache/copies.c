@@ -238,6 +238,27 @@ page_checksum(const PageHeader *page)
 	return checksum_of(page, page_length(page->number));
 }
 
+/* [pagecache-20] Stays within the page even if its structure has not been validated. */
+void
+page_seal(void *to, const PageHeader *page)
+{
+	const TreePage *tree = (const TreePage *) page;
+	size_t length = page_length(page->number);
+	bool is_tree = page->kind != PAGE_OVERFLOW, has_holes = is_tree && tree->garbage > 0;
+	size_t head = is_tree ? sizeof(TreePage) + page->used * sizeof(TreeSlot)
+						  : sizeof(OverflowPage) + page->used;
+	size_t end = is_tree && !has_holes ? Min(tree->bottom, length) : length;
+
+	memcpy(to, page, length);
+	if (head < end)
+		memset((uint8_t *) to + head, 0, end - head);
+	for (const TreeSlot *s = tree->slots; has_holes && head < end && s < tree->slots + page->used;
+		 s++)
+		if ((size_t) s->offset + s->length <= length)
+			memcpy((uint8_t *) to + s->offset, (const uint8_t *) page + s->offset, s->length);
+	memcpy(to, &(uint32_t){checksum_of(to, length)}, sizeof(page->crc));
+}
+
 const char *
 page_defect(const PageHeader *page, uint64_t number, PageIsSane is_sane)
 {

@@ -81,6 +81,7 @@ generation_change(Checkpointer *checkpointer)
 	checkpointer->incoming_file = -1;
 	/* The received file has holes, so none of its pages counts as having blocks on the disk. */
 	checkpointer->grown = 0;
+	checkpointer->erase_request = 0; /* an erasure starts again in the new file */
 	checkpointer->old_generation = checkpointer->record.generation;
 	checkpointer->has_old = true;
 	(void) condition_clear(checkpointer->shm->areas[PROC_CHECKPOINTER], CONDITION_DATA_CORRUPT);

@@ -76,16 +76,12 @@ write_run(Checkpointer *checkpointer)
 	return fs_status(Min(result, 0));
 }
 
-/*
- * Copies the page to the run, and writes the checksum into the copy.  A published page never
- * changes, so copying is safe.
- */
+/* A published page never changes, so copying it to the run is safe. */
 static Status
 add_to_run(Checkpointer *checkpointer, uint64_t number)
 {
 	uint64_t offset = page_offset(number);
-	uint8_t *to;
-	PageHeader *header;
+	const PageHeader *page = page_in_frame(checkpointer->shm, number);
 	Status status;
 
 	/* A run crosses no multiple of RUN_BYTES, so it fits into its buffer. */
@@ -96,11 +92,8 @@ add_to_run(Checkpointer *checkpointer, uint64_t number)
 			return status;
 		checkpointer->run_begin = offset;
 	}
-	to = checkpointer->run + checkpointer->run_bytes;
-	memcpy(to, page_in_frame(checkpointer->shm, number), page_length(number));
-	header = (PageHeader *) to;
-	Check(header->number == number);
-	header->crc = page_checksum(header);
+	Check(page->number == number);
+	page_seal(checkpointer->run + checkpointer->run_bytes, page);
 	checkpointer->run_count++;
 	checkpointer->run_bytes += (uint32_t) page_length(number);
 	return RUSD_OK;

@@ -1,6 +1,6 @@
 /*
  * scrub.c
- *	  Verifies the pages, map and control record of the last durable checkpoint on disk.
+ *	  Verifies the pages, map and control record of the last checkpoint, and erases free pages.
  *
  * Only the checkpointer writes these files, evicts pages and replaces the checkpoint, and it runs this
  * code between its own steps.  The checkpoint also pins its pages [pagecache-3].  So nothing that is
@@ -15,6 +15,7 @@
 
 #include "base/ipc/latch.h"
 #include "base/ipc/repairs.h"
+#include "base/ipc/requests.h"
 #include "base/ipc/slot.h"
 #include "base/utils/log.h"
 #include "checkpoint_int.h"
@@ -223,9 +224,8 @@ find_intact_copy(const Checkpointer *checkpointer, uint64_t number, PageHeader *
 	if (state != PAGE_RESIDENT && state != PAGE_LEAVING)
 		return scrub_read_page(checkpointer, checkpointer->fs, checkpointer->file, number, page) ==
 			   NULL;
-	memcpy(page, page_in_frame(checkpointer->shm, number), page_length(number));
+	page_seal(page, page_in_frame(checkpointer->shm, number));
 	Check(page->number == number && page->birth <= checkpointer->record.root.number);
-	page->crc = page_checksum(page);
 	return true;
 }
 
@@ -353,4 +353,88 @@ checkpoint_scrub_pages(Checkpointer *checkpointer, uint64_t *next, uint64_t *byt
 		*bytes += used * PAGE_BYTES;
 	}
 	return status;
+}
+
+/*
+ * [pagecache-21] Zeroes a page or half that has the bytes of an earlier use.  The applier may allocate
+ * it meanwhile, but only this process writes it.  Returns RUSD_AGAIN while a reader holds it.
+ */
+static Status
+erase_part(Checkpointer *checkpointer, ShmErasure *erasure, uint64_t number, bool *has_written)
+{
+	static const uint8_t zeros[PAGE_BYTES];
+	FileOps *fs = checkpointer->fs;
+	const PageMeta *meta = page_meta_of(checkpointer->shm, number);
+	uint32_t state = meta->state;
+	uint64_t death = meta->death, birth = meta->birth;
+	alignas(8) uint8_t bytes[PAGE_BYTES] = {0}, sealed[PAGE_BYTES];
+	PageHeader *page = (PageHeader *) bytes;
+	ssize_t got = fs->pread(fs, checkpointer->file, page, page_length(number), page_offset(number));
+
+	if (got <= 0 || memcmp(bytes, zeros, (size_t) got) == 0)
+		return fs_status(Min(got, 0));
+	if ((state == PAGE_FREE || (state == PAGE_RESIDENT && !page_is_still(page, number, birth))) &&
+		!map_reaches(checkpointer->durable_bitmap, checkpointer->durable_bits, number))
+	{
+		*has_written = true;
+		got = fs->pwrite(fs, checkpointer->file, zeros, (size_t) got, page_offset(number));
+		return fs_status(Min(got, 0));
+	}
+	if ((birth < death && death <= checkpointer->erase_root) || state == PAGE_SPLIT)
+		return RUSD_AGAIN; /* a page that was split just now is erased as halves */
+	if (page_defect(page, number, NULL) != NULL)
+		return RUSD_OK; /* the scrub reports it */
+	/* Sealing a page in place could tear it, so the applier has to move it. */
+	page_seal(sealed, page);
+	if (memcmp(sealed, page, page_length(number)) == 0)
+		return RUSD_OK;
+	erasure->unsealed++;
+	erasure->unsealed_birth = Max(erasure->unsealed_birth, page->birth);
+	return RUSD_OK;
+}
+
+Status
+scrub_erase_step(Checkpointer *checkpointer)
+{
+	Shm *shm = checkpointer->shm;
+	FileOps *fs = checkpointer->fs;
+	ShmErasure *erasure = &shm->requests->erasure;
+	uint64_t wanted = erasure->wanted, *next = &checkpointer->erase_next, numbers[2];
+	bool has_written = false;
+	Status status = RUSD_OK;
+
+	if (wanted == erasure->pages_done || !pages_are_described(checkpointer) ||
+		shm->requests->stop_wanted)
+		return RUSD_AGAIN;
+	if (wanted != checkpointer->erase_request)
+	{
+		checkpointer->erase_request = wanted;
+		checkpointer->erase_root = checkpointer->record.root.number;
+		erasure->unsealed = erasure->unsealed_birth = *next = 0;
+	}
+	for (uint32_t i = 0; i < 4 * RUN_PAGES && status == RUSD_OK; i++, *next += status == RUSD_OK)
+	{
+		int64_t size = fs->size(fs, checkpointer->file);
+
+		if (size <= (int64_t) (*next * PAGE_BYTES) || *next >= shm->layout.frame_count)
+			status = size < 0 ? RUSD_IO : RUSD_END;
+		else
+			for (uint32_t n = release_parts(checkpointer, *next, numbers);
+				 n-- > 0 && status == RUSD_OK;)
+				status = erase_part(checkpointer, erasure, numbers[n], &has_written);
+	}
+	/* The last sync also covers truncations, and the writes of a process that was killed. */
+	if ((has_written || status == RUSD_END) && fs->sync(fs, checkpointer->file) < 0)
+		return RUSD_IO;
+	if (status == RUSD_AGAIN)
+		return status;
+	erasure->deadline_ns =
+		checkpointer->clock->monotonic_ns(checkpointer->clock) + ERASURE_TIMEOUT_NS;
+	if (status != RUSD_OK)
+	{
+		erasure->status = status == RUSD_END ? RUSD_OK : status;
+		erasure->pages_done = wanted;
+		latch_set(&shm->latches[PROC_APPLIER]);
+	}
+	return RUSD_OK;
 }

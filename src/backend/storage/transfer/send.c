@@ -289,7 +289,7 @@ read_run(TransferSend *send, uint64_t first)
 
 /*
  * Reads the next page of the snapshot.  Copies it if the receiver lacks it, with zeros in the place of
- * an unused half.  A frame has no checksum yet, whereas a verified copy keeps that of the data file.
+ * an unused half.  A page of the data file is sealed too, as an earlier release may have written it.
  */
 static Status
 copy_page(TransferSend *send, uint8_t *to, size_t *length)
@@ -308,9 +308,7 @@ copy_page(TransferSend *send, uint8_t *to, size_t *length)
 		memset(to, 0, *length);
 	for (uint32_t i = 0; i < count; i++)
 	{
-		uint8_t *at = to + page_offset(numbers[i]) % PAGE_BYTES;
 		const PageHeader *page;
-		uint32_t crc;
 		Status status =
 			page_run_get(send->access, &send->run, numbers[i], tree_page_is_sane, &page);
 
@@ -318,11 +316,8 @@ copy_page(TransferSend *send, uint8_t *to, size_t *length)
 			return status;
 		send->balance += tree_page_balance(page);
 		send->digest += tree_pointer_hash(page->number, page->birth);
-		if (*length == 0)
-			continue;
-		memcpy(at, page, page_length(numbers[i]));
-		crc = page_is_frame(send->access->shm, page) ? page_checksum(page) : page->crc;
-		memcpy(at, &crc, sizeof(crc));
+		if (*length > 0)
+			page_seal(to + page_offset(numbers[i]) % PAGE_BYTES, page);
 	}
 	send->next_page = whole + 1;
 	send->pages_read++;

@@ -97,6 +97,8 @@ struct WalSupply
 	bool has_found;
 	int error; /* -errno of the last call that has failed */
 	uint8_t *zeros;
+	uint64_t erase_request, erase_end; /* [wal-15] segments before erase_end, or 0, are erased */
+	bool spare_is_zeroed;
 };
 
 static bool
@@ -388,7 +390,8 @@ wal_prepare_is_kept(const WalSupply *supply, const KnownSegment *next, uint64_t 
 		return false;
 	if (archive != 0 && next->first_index > archive)
 		return true;
-	if (needed == UINT64_MAX)
+	if (needed == UINT64_MAX ||
+		(next->sequence <= supply->erase_end && next->first_index <= shm->positions->log_lacked))
 		return false;
 	/* A member gets the whole state faster than a log that is longer than the data. */
 	if (supply->keep_as_data)
@@ -608,7 +611,7 @@ filling_due(const WalSupply *supply, bool busy)
 					shm->layout.wal_segment_bytes;
 
 	/* If no_room is set, proposals wait for this segment, and the log hardly grows. */
-	if (!busy || fragments_wait(supply) ||
+	if (!busy || fragments_wait(supply) || supply->erase_end != 0 ||
 		atomic_load_explicit(&shm->segments->no_room, memory_order_relaxed) != 0)
 		return shm->layout.wal_segment_bytes;
 	return 2 * used;
@@ -628,14 +631,11 @@ may_fill(const WalSupply *supply, uint64_t due)
  * contents.
  */
 static Status
-wal_prepare_take_over(WalSupply *supply, uint64_t sequence, uint64_t name_index)
+wal_prepare_take_over(WalSupply *supply, const char *name)
 {
 	FileOps *fs = supply->fs;
-	char name[WAL_NAME_BYTES];
-	int result;
+	int result = fs->rename(fs, name, WAL_PREPARE_NAME);
 
-	wal_segment_name(name, sequence, name_index);
-	result = fs->rename(fs, name, WAL_PREPARE_NAME);
 	/* Nothing needs a file that was lost.  The next step chooses another. */
 	if (result == -ENOENT)
 		return RUSD_OK;
@@ -645,7 +645,7 @@ wal_prepare_take_over(WalSupply *supply, uint64_t sequence, uint64_t name_index)
 	if (result < 0)
 		return cannot_be_repeated(supply, result);
 	supply->file = result = fs->open(fs, WAL_PREPARE_NAME, O_RDWR);
-	if (result >= 0 &&
+	if (result >= 0 && supply->erase_end == 0 &&
 		fs->size(fs, supply->file) == (int64_t) supply->shm->layout.wal_segment_bytes)
 		supply->filled = supply->shm->layout.wal_segment_bytes;
 	else
@@ -673,14 +673,15 @@ room_is_promised(const WalSupply *supply)
 static Status
 wal_prepare_begin_file(WalSupply *supply)
 {
+	char name[WAL_NAME_BYTES];
 	Status status;
 
 	INJECT("wal-prepare-segment");
 	if (supply->unused_count > 0)
 	{
 		/* Rename this file, because the new segment may need its name. */
-		status = wal_prepare_take_over(supply, supply->unused[0].sequence,
-									   supply->unused[0].first_index);
+		wal_segment_name(name, supply->unused[0].sequence, supply->unused[0].first_index);
+		status = wal_prepare_take_over(supply, name);
 		if (status == RUSD_OK)
 		{
 			supply->unused_count--;
@@ -691,8 +692,8 @@ wal_prepare_begin_file(WalSupply *supply)
 	if (removable(supply) > 0)
 	{
 		tell_compacted(supply);
-		status = wal_prepare_take_over(supply, supply->segments[0].sequence,
-									   supply->segments[0].name_index);
+		wal_segment_name(name, supply->segments[0].sequence, supply->segments[0].name_index);
+		status = wal_prepare_take_over(supply, name);
 		if (status == RUSD_OK)
 			forget_oldest(supply);
 		return status;
@@ -809,6 +810,7 @@ finish_spare(WalSupply *supply)
 
 	if (status != RUSD_OK)
 		return status;
+	supply->spare_is_zeroed = supply->erase_end != 0;
 	set_spare(supply, true);
 	resume_writes(supply);
 	return RUSD_OK;
@@ -827,6 +829,55 @@ finds_room(WalSupply *supply)
 	keep_nothing(supply);
 	supply->has_found = !had_found && removable(supply) > 0;
 	return supply->has_found;
+}
+
+/* [wal-15] Runs while no file has to be prepared. */
+static Status
+erase_step(WalSupply *supply, const Shm *shm)
+{
+	ShmRequests *requests = shm->requests;
+	uint64_t last = wal_supply_last_index(supply, supply->erase_end - 1);
+
+	if (supply->file >= 0)
+		wal_prepare_drop_file(supply);
+	/* Meanwhile recovery would use the prepared segment [wal-8]. */
+	if (supply->has_spare && !supply->spare_is_zeroed)
+	{
+		set_spare(supply, !next_is_untouched(supply));
+		return supply->has_spare ? RUSD_AGAIN : wal_prepare_take_over(supply, WAL_SPARE_NAME);
+	}
+	requests->erasure.wal_end = supply->erase_end * shm->layout.wal_segment_bytes;
+	if (shm->positions->durable_index < last && last <= shm->positions->applied_index &&
+		requests->checkpoint_wanted == requests->checkpoint_done)
+	{
+		requests->checkpoint_wanted++;
+		latch_set(&shm->latches[PROC_CHECKPOINTER]);
+	}
+	if (wal_supply_oldest(supply) < supply->erase_end)
+		return removable(supply) > 0 ? remove_oldest(supply) : RUSD_AGAIN;
+	if (sync_withdrawal(supply) != RUSD_OK)
+		return RUSD_IO;
+	supply->erase_end = 0;
+	requests->erasure.wal_done = supply->erase_request;
+	latch_set(&shm->latches[PROC_APPLIER]);
+	return RUSD_OK;
+}
+
+/* Takes a request, and reports progress.  The files that are ready may be recycled ones. */
+static void
+follow_erasure(WalSupply *supply, ShmErasure *erasure, bool has_worked)
+{
+	if (unlikely(erasure->wanted != supply->erase_request))
+	{
+		supply->erase_request = erasure->wanted;
+		supply->erase_end = supply->shm->segments->ready_end + supply->unused_count;
+		supply->filled = 0;
+	}
+	if (unlikely(supply->erase_end != 0) && has_worked)
+	{
+		erasure->deadline_ns = supply->clock->monotonic_ns(supply->clock) + ERASURE_TIMEOUT_NS;
+		latch_set(&supply->shm->latches[PROC_RAFT]);
+	}
 }
 
 Status
@@ -860,6 +911,8 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 			 supply->clock->monotonic_ns(supply->clock) >= supply->spare_at &&
 			 next_is_untouched(supply))
 		status = give_up_spare(supply);
+	else if (unlikely(supply->erase_end != 0) && wanted == WANT_NOTHING)
+		status = erase_step(supply, supply->shm);
 	else if (wanted == WANT_NOTHING || !may_fill(supply, due))
 	{
 		if (has_too_many(supply))
@@ -893,13 +946,16 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 		*what = "prepare";
 		*error = supply->error;
 	}
+	follow_erasure(supply, &supply->shm->requests->erasure, status == RUSD_OK);
 	return status;
 }
 
 bool
 wal_supply_is_hungry(const WalSupply *supply)
 {
-	return supply->retry_at == 0 && what_is_wanted(supply) != WANT_NOTHING;
+	return (supply->retry_at == 0 && what_is_wanted(supply) != WANT_NOTHING) ||
+		   (supply->erase_end != 0 && supply->clock->monotonic_ns(supply->clock) <
+										  supply->shm->requests->erasure.deadline_ns);
 }
 
 void

@@ -17,6 +17,7 @@
 
 #include "base/format/entry.h"
 #include "base/ipc/positions.h"
+#include "base/ipc/requests.h"
 #include "base/utils/array.h"
 #include "base/utils/log.h"
 #include "wal_int.h"
@@ -162,7 +163,8 @@ wal_buffers_let_go(Shm *shm)
 	/* The applier must get past a corrupt segment without reading its file. */
 	if (wal_is_in_corrupt_segment(shm, atomic_load(&positions->applied_position)))
 		return;
-	if (flushed > wal_buffers_needed(positions) + shm->layout.wal_buffer_bytes / WAITING_PART)
+	if (flushed > wal_buffers_needed(positions) + shm->layout.wal_buffer_bytes / WAITING_PART ||
+		unlikely(flushed <= shm->requests->erasure.wal_end))
 		atomic_store_explicit(&positions->buffers_let_go, flushed, memory_order_release);
 }
 

@@ -63,6 +63,7 @@ typedef struct ShmPositions
 	 * no other members.  0: not known.
 	 */
 	_Atomic uint64_t log_needed;
+	_Atomic uint64_t log_lacked; /* likewise, but only what a reachable member lacks */
 	/* Written by raft, for wal/state: see shm_vote_floor_write(). */
 	cache_aligned _Atomic uint64_t vote_floor_change_count;
 	_Atomic uint64_t vote_floor_words[sizeof(VoteFloor) / sizeof(uint64_t)];

@@ -2,8 +2,8 @@
  * requests.h
  *	  What the essential processes ask of each other.
  *
- * Each word has one writer.  There are two exceptions, and neither can lose a write:
- * checkpoint_wanted is only counted up, and member_removed is only set to 1.
+ * Each word has one writer.  The exceptions cannot lose a write that matters: checkpoint_wanted is
+ * only counted up, member_removed is only set to 1, and erasure.deadline_ns follows the clock.
  *
  * src/include/base/ipc/requests.h
  */
@@ -53,6 +53,17 @@ typedef struct ShmExpiry
 	_Atomic int64_t renewal_due;
 } ShmExpiry;
 
+/* The erasure that ends a defragmentation (doc/internals/erasure.md). */
+typedef struct ShmErasure
+{
+	_Atomic uint64_t wanted; /* the applier counts its requests */
+	/* By the checkpointer: its last request, a Status, and the count and newest of unsealed pages. */
+	_Atomic uint64_t pages_done, status, unsealed, unsealed_birth;
+	_Atomic uint64_t wal_done, wal_end; /* by the walwriter; raft leaves the WAL before wal_end */
+	_Atomic uint64_t deadline_ns; /* of the response; all three extend it when they progress */
+} ShmErasure;
+
+#define ERASURE_TIMEOUT_NS UINT64_C(2000000000)
 #define RELAYS_MAX 2 /* metrics relays: one for plaintext, one for TLS */
 
 typedef struct ShmRequests
@@ -220,6 +231,7 @@ typedef struct ShmRequests
 	cache_aligned _Atomic uint64_t install_done;
 	_Atomic uint32_t install_status;
 	cache_aligned ShmExpiry certificates[CERTIFICATE_FLAG_COUNT]; /* written by the postmaster */
+	cache_aligned ShmErasure erasure;
 } ShmRequests;
 
 /* Only raft calls this.  It must set the applier's latch afterwards. */

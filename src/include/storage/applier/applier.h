@@ -42,6 +42,6 @@ extern void applier_destroy(Applier *applier);
 /* The exit status for APPLIER_RESTART_WITHOUT_STORE. */
 #define EXIT_WITHOUT_STORE 8
 
-does_not_return extern void applier_main(void);
+does_not_return extern void applier_main(void (*log_unerased)(void));
 
 #endif /* APPLIER_APPLIER_H */

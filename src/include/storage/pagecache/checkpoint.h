@@ -32,6 +32,7 @@
 #define DAMAGED_FILE "damaged"            /* a link to a data file that differs: compare/README */
 #define CORRUPT_FILE "corrupt-pages"      /* pagecache/corrupt.c */
 #define SCRUB_FILE "scrub"                /* checkpointer/scrubber.c */
+#define ERASE_FILE "erasing"              /* applier/defragment.c */
 #define CONTROL_MAGIC 0x4c525443          /* "CTRL" */
 #define CONTROL_VERSION 2
 #define CONTROL_COPY_BYTES 4096 /* the file has two copies, at 0 and at 4096 */

@@ -51,6 +51,32 @@ typedef struct PageHeader
 
 StaticAssert(sizeof(PageHeader) == 24, "disk format");
 
+typedef struct TreeSlot
+{
+	/* The four key bytes that follow the page's prefix: big-endian, filled up with zero bytes. */
+	uint32_t head;
+	uint16_t offset;      /* of the cell, from the beginning of the page */
+	uint16_t length : 15; /* of the cell */
+	uint16_t packed : 1;  /* the layout of a leaf cell (btree/treecell.c) */
+} TreeSlot;
+
+typedef struct TreePage
+{
+	PageHeader header; /* `used` is the number of cells */
+	uint16_t level;    /* 0 for a leaf */
+	uint16_t bottom;   /* offset of the lowest cell, or PAGE_BYTES if there is none */
+	uint16_t garbage;  /* unused bytes among the cells, between `bottom` and the end of the page */
+	/*
+	 * How many bytes all keys of the page have in common at their beginning.  Bytes in overflow
+	 * pages do not count, nor does the first cell of an inner page, which has no key.
+	 */
+	uint16_t prefix;
+	TreeSlot slots[];
+} TreePage;
+
+StaticAssert(sizeof(TreePage) == 32, "disk format");
+StaticAssert(sizeof(TreeSlot) == 8, "disk format");
+
 /* A page of a chain.  A chain holds the part of a long key or value that its cell has no room for. */
 typedef struct OverflowPage
 {
@@ -489,6 +515,8 @@ extern void pages_mark_stored(Shm *shm, const uint64_t *map, uint64_t pages);
 
 /* Computes the checksum that the page has on disk. */
 extern uint32_t page_checksum(const PageHeader *page);
+/* Copies a page for writing or sending: with zeros in its unused bytes, and with a checksum. */
+extern void page_seal(void *to, const PageHeader *page);
 /*
  * Returns what is wrong with a page that was read from disk, or NULL if it is sound.  `is_sane` may
  * be NULL.

@@ -44,6 +44,9 @@ METHODS = {"%s/%s" % (service.split(".")[-1], method): ("/%s/%s" % (service, met
 ROUTES = found_in(r'^RUSD_PATH\("(.*?)",\s*\w+__(\w+),\s*"(\w+)"', "include/api/rpc/pathlist.h")
 PATHS = {*found_in(r'"(/[a-z][\w/]*)"', "backend/api/front/http.c", "backend/postmaster/responder.c", "include/replication/membership/probe.h"),
          *("/%s/%s" % check for check in found_in(r"^RUSD_CHECK\((\w+), (\w+)\)", "include/base/activity/checklist.h"))}
+PEER_SOURCES = Path(TOP, "src/backend/replication/peer")
+PEER_ROUTES = {*found_in(r'"(/rusd[\w./]+)"', *PEER_SOURCES.glob("*.[ch]")), *found_in(r'"(/[\w./]+)"', PEER_SOURCES / "accept.c", PEER_SOURCES / "peer_int.h"),
+               *found_in(r'#define \w+_MAGIC "(\w+)"', *PEER_SOURCES.glob("*.[ch]"))}
 TYPES = {name.replace(".", "").lower(): kind for name, kind in vectors.TYPES.items()}
 
 
@@ -56,7 +59,7 @@ def routes_of(name):
 Rpc = collections.namedtuple("Rpc", "name needs standby learner replica result request", defaults=[""])
 Page = collections.namedtuple("Page", "path ports result")
 LINES = [line.split(None, 6) for line in Path(__file__).with_suffix(".txt").read_text().splitlines() if line and line[0] != "#"]
-RPCS = [Rpc(*line) for line in LINES if line[0][0] != "/"]
+RPCS = [Rpc(*line) for line in LINES if line[0][0].isupper()]
 PAGES = [Page(*line) for line in LINES if line[0][0] == "/"]
 
 # A plaintext port gets tokens.  A TLS port gets certificates, of which the revoked one has the name with the most permissions there.
@@ -365,6 +368,7 @@ def test_everything_has_a_row():
     assert len(METHODS) == len(found_in("^RUSD_METHOD", "include/api/rpc/methodlist.h"))
     assert {row.name for row in RPCS} == METHODS.keys()
     assert {row.path for row in PAGES} == PATHS
+    assert {line[1] for line in LINES if line[0].islower() and line[0][0] != "/"} == PEER_ROUTES
     assert sum(len(routes_of(name)) for name in METHODS) == len(found_in("^RUSD_PATH", "include/api/rpc/pathlist.h"))
 
 

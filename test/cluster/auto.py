@@ -95,8 +95,13 @@ def test_existing_cluster(options) -> None:
         url = "--peer-urls=http://127.0.0.1:%d" % pods.all[3].peer
         wait_until(lambda: "member declare first" in pods.poll("member", "add", "m3", url).stderr, "an undeclared voter is refused", every=0.5)
         pods.must("member", "add", "m3", url, "--learner")
+        # The store is protected and the peer port is not, so the operator must vouch for an empty machine.
+        lost = pods.voters()["m0"]
         lose_volume(pods.all[0])
         pods.launch(pods.all[0])
+        wait_until(lambda: any(m.logged("member remove %x " % lost) for m in pods.all[1:3]), "the leader advises the removal", every=0.2)
+        check(wait_until(pods.voters, "the members are listed")["m0"] == lost and pods.all[0].is_empty(), "an empty machine has replaced a voter")
+        pods.must("member", "remove", "%x" % lost)
         pods.settle()
         check(len(pods.must("member", "list").splitlines()) == 4, "the operator's learner was removed")
         # The removal of a voter must not cost the quorum.

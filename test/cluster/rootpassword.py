@@ -500,8 +500,8 @@ def test_only_a_follower(program: str) -> None:
 
 
 def test_automatic_membership(program: str) -> None:
-    """A changed password survives the loss of the seed's volume."""
-    with Cluster(program, 3, flags=FLAGS + ["--initial-cluster-state=auto"]) as cluster:
+    """A changed password survives the loss of the seed's volume.  The flag lets the empty machine in."""
+    with Cluster(program, 3, flags=FLAGS + ["--initial-cluster-state=auto", "--peer-client-cert-auth=false"]) as cluster:
         seed = cluster.members["m0"]
         for member in cluster.members.values():
             member.environment = SET

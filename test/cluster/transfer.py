@@ -12,7 +12,7 @@ import struct
 import pytest
 
 from cluster import Cluster, Member
-from node import Client, Failure, Node, alive, check, children_of, defined, standing_still, title_of, wait_until
+from node import Client, Failure, Node, alive, check, children_of, defined, free_ports, standing_still, title_of, wait_until
 from peerlinks import BROKEN_AT, FLAGS, VALUE, VALUES, Lagging, compact, lines, put, received
 from proctypes import check_row
 
@@ -161,7 +161,7 @@ def test_state_is_compressed(cluster: Cluster) -> None:
 
 @pytest.mark.smoke
 def test_who_takes_nothing(program: str) -> None:
-    """A client asks for the state and opens no window for it.  The process that would send it must sleep."""
+    """A new member asks for the state and opens no window for it.  The process that would send it must sleep."""
     def field(name: str, value: str) -> bytes:
         return b"\0" + bytes([len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
 
@@ -172,13 +172,14 @@ def test_who_takes_nothing(program: str) -> None:
         client = Client(node.endpoint)
         for n in range(100):
             answer = client.put(b"bulk-%d" % n, os.urandom(VALUE))
+        added = client.call("Cluster/MemberAdd", client.message("MemberAddRequest", peerURLs=["http://127.0.0.1:%d" % free_ports(1)[0]], isLearner=True)).member.ID
         client.close()
         hello = [(":method", "POST"), (":scheme", "http"), (":authority", "x"), (":path", "/rusd.raft.v1.Link/Snapshot"), ("rusd-protocol", PROTOCOL), ("rusd-level", LEVEL),
-                 ("rusd-cluster-id", "%x" % answer.header.cluster_id), ("rusd-from", "7"), ("rusd-to", "%x" % answer.header.member_id),
+                 ("rusd-cluster-id", "%x" % answer.header.cluster_id), ("rusd-from", "%x" % added), ("rusd-to", "%x" % answer.header.member_id),
                  ("rusd-version", ""), ("rusd-peer-urls", ""), ("rusd-log-term", "9"), ("rusd-has", "0.0.0.0")]
         with socket.create_connection(("127.0.0.1", node.peer)) as s:
             s.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, struct.pack(">HI", 4, 0)) + frame(1, 4, 1, b"".join(field(*f) for f in hello)))
-            process = wait_until(lambda: [p for p in node.processes() if title_of(p) == "rusd: transfer to 7"], "the state is to be sent")[0]
+            process = wait_until(lambda: [p for p in node.processes() if title_of(p) == "rusd: transfer to %x" % added], "the state is to be sent")[0]
             wait_until(lambda: node.logged("sending a snapshot to a peer"), "it is begun")
             looked = []
 

@@ -30,7 +30,7 @@ check_round_trip(const PeerHello *hello)
 	recovered.member_id = hello->from;
 	shm.incarnation = hello->incarnation;
 	peer_hello_make(&text, hello->to, hello->urls, &hello->base, hello->repair_index,
-					&hello->identity);
+					&hello->identity, hello->nonce);
 	Check(peer_hello_read(text.fields, lengthof(text.fields), &again) == RUSD_OK);
 	Check(again.protocol == PEER_PROTOCOL && again.level == RUSD_LEVEL);
 	Check(again.cluster_id == hello->cluster_id && again.from == hello->from &&
@@ -39,7 +39,16 @@ check_round_trip(const PeerHello *hello)
 	Check(memcmp(&again.base, &hello->base, sizeof(again.base)) == 0);
 	Check(memcmp(&again.identity.history, &hello->identity.history, sizeof(RootHistory)) == 0);
 	Check(again.identity.is_member == hello->identity.is_member);
-	Check(strcmp(again.urls, hello->urls) == 0);
+	Check(strcmp(again.urls, hello->urls) == 0 && again.nonce == hello->nonce);
+}
+
+/* Only a response whose proof is right is believed, and a fuzzer finds no such proof. */
+static void
+check_unproven(const NetLinkField *fields, uint32_t count)
+{
+	static PeerWire wire = {.check = {.key = {.index = 1}, .own_id = 1, .other_id = 2, .nonce = 3}};
+
+	Check(!peer_answer_is_proven(&wire, fields, count));
 }
 
 static void
@@ -48,6 +57,7 @@ read_fields(const NetLinkField *fields, uint32_t count)
 	PeerHello hello;
 	char urls[64];
 
+	check_unproven(fields, count);
 	(void) peer_answer_request_max(fields, count);
 	(void) peer_hello_has_data(fields, count, urls, sizeof(urls));
 	if (peer_hello_read(fields, count, &hello) != RUSD_OK)

@@ -29,6 +29,9 @@ check_accepted(char *text, size_t size, const PeerHttpResponse *answer)
 	text[head] = '\0';
 	Check(peer_response_parse(text, &again, error) == RUSD_OK && again.body == answer->body);
 	Check(again.cluster_id == answer->cluster_id && again.member_id == answer->member_id);
+	Check(again.proof.data == answer->proof.data && again.proof.length == answer->proof.length);
+	Check(again.proof.length == 0 ||
+		  (const char *) again.proof.data + again.proof.length < again.body);
 }
 
 int

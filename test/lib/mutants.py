@@ -23,7 +23,7 @@ TOP = Path(__file__).resolve().parents[2]
 WORKSPACES = TOP / "build/mutations"
 # The kinds of checks, with their arguments.
 CHECKS = {"simulator": r"\w+ \d+", "seed": r"\w+ \d+ \d+", "core": r"(ordinary|lost-logs) \d+", "archive": r'"[a-z ]+"', "unit": r"test_\w+ \w+",
-          "withdrawal": r"\w+"}
+          "withdrawal": r"\w+", "cluster": r"\w+ test_\S+"}
 
 
 class MutationError(Exception):

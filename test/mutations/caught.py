@@ -6,10 +6,11 @@ import os
 import re
 import signal
 import subprocess
+import sys
 
 import pytest
 
-from mutants import caught_by, mutant
+from mutants import TOP, caught_by, mutant
 
 pytestmark = [pytest.mark.long, pytest.mark.busy, pytest.mark.plain]
 
@@ -44,6 +45,14 @@ def test_by_unit_test(build, monkeypatch, name, program, test):
     # If the failure also leaves the teardown to fail, cmocka adds the reason to the line.
     assert re.search(r"^not ok \d+ - %s( |$)" % test, run_mutant(build, name, "test/unit/" + program, **environment).stdout, re.M)
     assert re.search(r"^ok \d+ - %s$" % test, run(build + "/test/unit/" + program, **environment).stdout, re.M)
+
+
+@pytest.mark.parametrize("name, module, test", caught_by("cluster"))
+def test_by_cluster_test(build, name, module, test):
+    command = [sys.executable, "-m", "pytest", "-n0", "--build", build, "%s/test/cluster/%s.py::%s" % (TOP, module, test)]
+    assert run(*command).returncode == 0
+    with mutant(build, name, "rusd") as path:
+        assert run(*command, "--server", path, TEST_TIMEOUT="10").returncode == pytest.ExitCode.TESTS_FAILED
 
 
 @pytest.mark.parametrize("name, rule", caught_by("archive"))

@@ -36,7 +36,7 @@
 {{- fail (printf "extraArgs, extraEnv: %s lets clients in without credentials: remove it, or add `--set auth.allowAnonymous=true`" (first $undone)) -}}
 {{- else if not (or .Values.tls.peer.enabled .Values.networkPolicy.enabled) -}}
 {{- /* Not refused: a service mesh may protect the port, and an installed release cannot change the value. */}}
-{{- include "rusd.warn" (list . "with tls.peer.enabled=false, any pod can read and write all keys through the peer port: set networkPolicy.enabled") -}}
+{{- include "rusd.warn" (list . "with tls.peer.enabled=false, only the peer key keeps other pods from reading and writing all keys through the peer port, and not during an upgrade or while a member joins: set networkPolicy.enabled") -}}
 {{- else if and .Values.tls.peer.enabled .Values.tls.peer.existingSecret (eq .Values.tls.peer.existingSecret (include "rusd.clientSecret" .)) -}}
 {{- include "rusd.warn" (list . "tls.peer and tls.client have the same CA, so a client's certificate opens the peer port: give tls.peer.existingSecret its own") -}}
 {{- end -}}

@@ -243,6 +243,14 @@ json_history(const EntryBody *body)
 }
 
 static void
+json_peer_key(const EntryBody *body)
+{
+	const EntryPeerKey *entry = (const EntryPeerKey *) (const void *) body->data;
+
+	printf(",\"member\":\"%" PRIx64 "\"", entry->member_id);
+}
+
+static void
 json_skip(const EntryBody *body)
 {
 	const EntrySkip *entry = (const EntrySkip *) (const void *) body->data;
@@ -428,7 +436,7 @@ json_record(const LogRecord *r, bool decodes)
 	if (!decodes)
 	{
 		printf(",\"undecodable\":");
-		json_print_base64(r->payload, r->header->length);
+		json_print_base64(r->payload, kind == ENTRY_PEER_KEY ? 0 : r->header->length);
 	}
 	else
 	{

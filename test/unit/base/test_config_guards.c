@@ -732,6 +732,43 @@ declined_peer_files_are_a_warning(void **state)
 	accepted(PLAIN_PEERS "--strict-security");
 }
 
+#define SECURE_PEERS                                                                               \
+	"--listen-peer-urls=https://0.0.0.0:1 --initial-advertise-peer-urls=https://a:1 "
+
+/* [membership-15] */
+static void
+only_credentials_or_the_flag_let_an_empty_machine_in(void **state)
+{
+	static const struct
+	{
+		const char *flags;
+		bool with_users, without_users;
+	} rows[] = {
+		{"--name=a", true, false},
+		{CLIENT_TLS "--trusted-ca-file=a", true, true},
+		{CLIENT_TLS "--trusted-ca-file=a " DECLINED, false, false},
+		{SECURE_PEERS "--peer-auto-tls", true, false},
+		{SECURE_PEERS "--peer-secret-file=s", false, false},
+		{SECURE_PEERS PEER_PAIR "--peer-trusted-ca-file=a", false, false},
+		{"--listen-peer-urls=https://0.0.0.0:1,http://127.0.0.1:2 " PEER_PAIR
+		 "--peer-trusted-ca-file=a",
+		 true, false},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(rows); i++)
+	{
+		accepted(rows[i].flags);
+		assert_int_equal(config_guards_replacement(true), rows[i].with_users);
+		assert_int_equal(config_guards_replacement(false), rows[i].without_users);
+	}
+	file_accepted("peer-transport-security: {client-cert-auth: false}\n");
+	assert_true(config_guards_replacement(true));
+	(void) setenv("ETCD_PEER_CLIENT_CERT_AUTH", "false", 1);
+	accepted("--name=a");
+	assert_true(config_guards_replacement(true));
+}
+
 static void
 no_listener_trusts_the_system_cas(void **state)
 {
@@ -772,6 +809,7 @@ main(void)
 		file_test(a_lost_restriction_is_refused_beyond_loopback),
 		file_test(other_lost_settings_are_only_reported),
 		file_test(declined_peer_files_are_a_warning),
+		file_test(only_credentials_or_the_flag_let_an_empty_machine_in),
 		plain_test(no_listener_trusts_the_system_cas),
 	};
 

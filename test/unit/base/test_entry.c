@@ -369,6 +369,9 @@ users_are_checked_and_described(void **state)
 						 action >= AUTH_ENABLE && action <= AUTH_ROLE_FORBID ? RUSD_OK
 																			 : RUSD_INVALID);
 	}
+	for (size_t size = sizeof(EntryPeerKey) - 1; size <= sizeof(EntryPeerKey) + 1; size++)
+		assert_int_equal(check(ENTRY_PEER_KEY, size),
+						 size == sizeof(EntryPeerKey) ? RUSD_OK : RUSD_INVALID);
 	assert_int_equal(check(ENTRY_TOKEN, sizeof(EntryToken)), RUSD_OK);
 	assert_int_equal(check(ENTRY_TOKEN, sizeof(EntryToken) - 1), RUSD_INVALID);
 	assert_int_equal(check(ENTRY_TOKEN, sizeof(EntryToken) + 1), RUSD_INVALID);

@@ -34,6 +34,8 @@ UNIT_TESTS += test_witness
 UNIT_TESTS += test_fence
 test_fence_EXTRA := test/sim/simdisk.o
 UNIT_TESTS += test_decide
+UNIT_TESTS += test_peer_key
+test_peer_key_EXTRA := $(STORE_FIXTURE)
 UNIT_TESTS += test_reconcile
 test_reconcile_EXTRA := $(STORE_FIXTURE)
 

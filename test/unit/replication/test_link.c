@@ -598,7 +598,7 @@ on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
 			snprintf(end->field, sizeof(end->field), "%s", fields[i].value);
 	}
 	if (path != NULL && end->refuses)
-		net_link_refuse(end->link, 9, "cluster ID mismatch: 100%");
+		net_link_refuse(end->link, 9, "cluster ID mismatch: 100%", NULL);
 	else if (path != NULL)
 		net_link_accept(end->link, NULL, 0);
 }

@@ -19,6 +19,7 @@
 #include "storage/pagecache/checkpoint.h"
 #include "storage/store/store.h"
 #include "storage/transfer/transfer.h"
+#include "storage/wal/state.h"
 
 typedef struct Field
 {
@@ -298,6 +299,14 @@ static const Number numbers[] = {
 	IS(ENTRY_BUDGET, 20),
 	IS(ENTRY_HISTORY, 21),
 	IS(ENTRY_SKIP, 22),
+	IS(ENTRY_PEER_KEY, 23),
+	IS(offsetof(EntryPeerKey, secret), 8),
+	IS(sizeof(EntryPeerKey), 40),
+	IS(offsetof(PeerKey, index), 8),
+	IS(offsetof(PeerKey, secret), 16),
+	IS(offsetof(PeerKey, exempt), 48),
+	IS(sizeof(PeerKey), 560),
+	IS(offsetof(WalStateCopy, body.peer_key), 136),
 	IS(SKIP_RESTORED, 1),
 	IS(SKIP_FORCED, 2),
 	IS(HISTORY_START, 1),

@@ -19,6 +19,7 @@
 #include "front_int.h"
 #include "network/json/compose.h"
 #include "network/json/json.h"
+#include "network/peerkey/peerkey.h"
 #include "storage/store/restored.h"
 #include "storage/wal/recovery.h"
 
@@ -60,7 +61,7 @@ http_clean_path(NetHttp *http)
  * the beginning in a later turn, until the time limit T_req has passed.  So a page keeps nothing
  * from one turn to the next.
  *
- * The port for other members has only /version, /members and front_peer_page.  The ports of --listen-metrics-urls
+ * The port for other members has only the pages of serve_peer_port().  The ports of --listen-metrics-urls
  * have the pages that monitors and probes ask for, if they and their parameters are listed for PageRequest below.
  */
 
@@ -181,6 +182,14 @@ is_get(HttpPage *page)
 		return true;
 	reply(page, 405, "Allow: GET\r\n" TEXT_TYPE NOSNIFF, "Method Not Allowed\n");
 	return false;
+}
+
+static PeerKeyCheck
+page_key_check(const HttpPage *page)
+{
+	return peer_key_respond(page->call->rpc->shm,
+							peer_key_number(net_http_header(page->http, PEER_KEY_SENDER)),
+							peer_key_number(net_http_header(page->http, PEER_KEY_NONCE)));
 }
 
 /* ---- /members ---- */
@@ -317,7 +326,8 @@ http_hash_slice(RpcCall *call)
 {
 	const NodeRecovered *own = call->rpc->shm->recovered;
 	char text[256];
-	char lines[160];
+	char lines[256];
+	PeerKeyCheck check;
 	HashFound found;
 	Status status = hashing_slice_of_keys(call, &found);
 
@@ -328,10 +338,12 @@ http_hash_slice(RpcCall *call)
 	http_add_number(text, sizeof(text), "compact_revision", found.compact_revision);
 	http_add_number(text, sizeof(text), "hash_revision", found.hash_revision);
 	snprintf(text + strlen(text), sizeof(text) - strlen(text), "}");
+	check = page_key_check(call->request);
 	snprintf(lines, sizeof(lines),
 			 "Content-Type: application/json\r\nX-Etcd-Cluster-ID: %" PRIx64
-			 "\r\nX-Server-From: %" PRIx64 "\r\n",
-			 own->cluster_id, own->member_id);
+			 "\r\nX-Server-From: %" PRIx64 "\r\n" PEER_KEY_PROOF ": %s\r\n",
+			 own->cluster_id, own->member_id,
+			 peer_key_prove(&check, PROOF_RESPONSE, bytes_of_text(text)).text);
 	reply(call->request, 200, lines, text);
 	return RUSD_OK;
 }
@@ -390,14 +402,14 @@ serve_hash(HttpPage *page)
 FrontPeerPage front_peer_page;
 
 static void
-serve_peer_page(HttpPage *page)
+serve_peer_page(HttpPage *page, bool is_member)
 {
 	const char *body;
 	Status status;
 
 	if (!is_get(page))
 		return;
-	status = front_peer_page.serve(page->http, &page->call->arena, &body);
+	status = front_peer_page.serve(page->http, is_member, &page->call->arena, &body);
 	page->waits = status == RUSD_AGAIN && !page->is_overdue;
 	if (status == RUSD_OK)
 		reply_with(page, 200, TEXT_TYPE NOSNIFF, bytes_of_text(body));
@@ -756,33 +768,54 @@ is_profile(const HttpPage *page)
 	return strncmp(page->http->target, PPROF_PATH, strlen(PPROF_PATH)) == 0;
 }
 
+/* [peerkey-1] A page that is not open belongs below the refusal. */
+static Status
+serve_peer_port(HttpPage *page)
+{
+	bool is_probe = front_peer_page.path != NULL && path_is(page, front_peer_page.path);
+	PeerKeyCheck check = page_key_check(page);
+	bool is_member = peer_key_admits(&check, PROOF_REQUEST,
+									 is_probe ? net_http_header(page->http, front_peer_page.header)
+											  : page->http->body,
+									 net_http_header(page->http, PEER_KEY_PROOF));
+
+	if (is_probe)
+		serve_peer_page(page, is_member);
+	else if (path_is(page, "/version"))
+		serve_version(page);
+	else if (path_is(page, "/members"))
+		serve_members(page);
+	else if (!path_is(page, "/members/hashkv"))
+		reply(page, 404, TEXT_TYPE NOSNIFF, "404 page not found\n");
+	else if (!is_member)
+		reply(page, 403, TEXT_TYPE NOSNIFF, "this page needs a proof of the peer key\n");
+	else
+		return serve_hash(page);
+	return page->waits ? RUSD_AGAIN : RUSD_OK;
+}
+
 static Status
 http_page(RpcCall *call)
 {
 	HttpPage *page = call->request;
 	bool for_clients = call->rpc->listener == LISTENER_CLIENT;
-	bool for_monitors = for_clients || call->rpc->listener == LISTENER_METRICS;
 
 	page->waits = false;
-	if (call->rpc->listener == LISTENER_PEER && path_is(page, "/members/hashkv"))
-		return serve_hash(page);
+	if (call->rpc->listener == LISTENER_PEER)
+		return serve_peer_port(page);
 	if (for_clients && strcmp(page->http->method, "OPTIONS") == 0)
 		reply(page, 200, "", "");
-	else if ((for_clients || !for_monitors) && path_is(page, "/version"))
+	else if (for_clients && path_is(page, "/version"))
 		serve_version(page);
-	else if (!for_monitors && path_is(page, "/members"))
-		serve_members(page);
-	else if (!for_monitors && front_peer_page.path != NULL && path_is(page, front_peer_page.path))
-		serve_peer_page(page);
-	else if (for_monitors && path_is(page, "/health"))
+	else if (path_is(page, "/health"))
 		serve_health(page);
-	else if (for_monitors && path_is(page, "/conditions"))
+	else if (path_is(page, "/conditions"))
 		serve_conditions(page);
-	else if (for_monitors && path_is(page, "/metrics"))
+	else if (path_is(page, "/metrics"))
 		serve_metrics(page);
-	else if (for_monitors && config.enable_pprof && is_profile(page))
+	else if (config.enable_pprof && is_profile(page))
 		reply(page, 501, TEXT_TYPE NOSNIFF, INSTEAD_OF_PPROF);
-	else if (!for_monitors || !serve_checks(page))
+	else if (!serve_checks(page))
 		reply(page, 404, TEXT_TYPE NOSNIFF, "404 page not found\n");
 	return page->waits ? RUSD_AGAIN : RUSD_OK;
 }

@@ -295,6 +295,11 @@ add_record(Parts *parts, bool *ends)
 			Max(parts->level,
 				((const EntryLevel *) (const void *) (payload + sizeof(EntryHeader)))->level);
 	part_set_level(&parts->header, parts->level);
+	/* [peerkey-5] A restore leaves these entries out. */
+	if (record->kind == ENTRY_PEER_KEY)
+		memset(parts->buffer + parts->length + sizeof(*record) + sizeof(EntryHeader) +
+				   offsetof(EntryPeerKey, secret),
+			   0, PEER_KEY_BYTES);
 	part_add(&parts->header, record, payload);
 	if (record->kind == ENTRY_POINT)
 		parts->unmarked = 0;

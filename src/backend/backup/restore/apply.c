@@ -188,13 +188,13 @@ restore_replay_check_point(const Replay *replay, const EntryPoint *point)
 						point->index, point->revision, revision);
 }
 
-/* The new cluster has its own members, version, level and login tokens. */
+/* The new cluster has its own members, version, level, login tokens and peer key. */
 static bool
 is_left_out(uint32_t kind)
 {
 	return kind == ENTRY_MEMBER || kind == ENTRY_MEMBER_ATTRIBUTES ||
 		   kind == ENTRY_CLUSTER_VERSION || kind == ENTRY_LEVEL || kind == ENTRY_TOKEN ||
-		   kind == ENTRY_HISTORY;
+		   kind == ENTRY_HISTORY || kind == ENTRY_PEER_KEY;
 }
 
 /*

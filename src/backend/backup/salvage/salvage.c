@@ -30,7 +30,7 @@
 	(KIND_BIT(ENTRY_EMPTY) | KIND_BIT(ENTRY_MEMBER_ATTRIBUTES) | KIND_BIT(ENTRY_CLUSTER_VERSION) | \
 	 KIND_BIT(ENTRY_LEVEL) | KIND_BIT(ENTRY_TIME) | KIND_BIT(ENTRY_LEASE_REMAINING) |              \
 	 KIND_BIT(ENTRY_TOKEN) | KIND_BIT(ENTRY_POINT) | KIND_BIT(ENTRY_FULL) |                        \
-	 KIND_BIT(ENTRY_HISTORY))
+	 KIND_BIT(ENTRY_HISTORY) | KIND_BIT(ENTRY_PEER_KEY))
 
 /* A state to start from: a backup of the archive, a checkpoint, or the empty store. */
 typedef struct Base

@@ -300,6 +300,22 @@ describe_history(Line *line, const EntryBody *body)
 	line_add(line, " %s %" PRIx64, history_action_name(entry->action), entry->value);
 }
 
+/* ---- peer key ---- */
+
+static bool
+check_peer_key(const EntryBody *body)
+{
+	return body->length == sizeof(EntryPeerKey);
+}
+
+static void
+describe_peer_key(Line *line, const EntryBody *body)
+{
+	const EntryPeerKey *entry = (const EntryPeerKey *) (const void *) body->data;
+
+	line_add(line, " member %" PRIx64, entry->member_id);
+}
+
 /* ---- skip ---- */
 
 const char *

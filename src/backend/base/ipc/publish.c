@@ -14,6 +14,7 @@
 #include "base/ipc/latch.h"
 #include "base/ipc/logtimes.h"
 #include "base/ipc/marks.h"
+#include "base/ipc/peerkey.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/published.h"
 #include "base/ipc/requests.h"
@@ -163,6 +164,18 @@ shm_history_read(const Shm *shm, RootHistory *history)
 	return atomic_load_explicit(&shm->root->history_change_count, memory_order_acquire) != 0 &&
 		   try_read_words(&shm->root->history_change_count, shm->root->history_words, history,
 						  sizeof(*history));
+}
+
+void
+shm_peer_key_write(Shm *shm, const PeerKey *key)
+{
+	publish_words(&shm->peer_key->change_count, shm->peer_key->words, key, sizeof(*key));
+}
+
+bool
+shm_peer_key_read(const Shm *shm, PeerKey *key)
+{
+	return try_read_words(&shm->peer_key->change_count, shm->peer_key->words, key, sizeof(*key));
 }
 
 void

@@ -154,6 +154,21 @@ verifies_certificates(Audience audience)
 		   (config.peer_client_cert_auth || *config.peer_trusted_ca_file != '\0');
 }
 
+bool
+config_guards_replacement(bool has_users)
+{
+	const char *name = restriction_flags[PEERS][BY_CERTIFICATE];
+	/* Only a flag shows intent, because etcd's sample file has this value, and scripts copy it. */
+	bool is_declined = !config.peer_client_cert_auth &&
+					   config_source(param_find(name, strlen(name))) == SOURCE_FLAG;
+	bool has_credentials = *config.peer_secret_file != '\0' || verifies_certificates(PEERS);
+	ConfigUrl urls[CONFIG_URLS_MAX];
+
+	for (int i = config_urls(config.listen_peer_urls, urls, CONFIG_URLS_MAX); i-- > 0;)
+		has_credentials &= config_url_has_tls(&urls[i]);
+	return (has_users || verifies_certificates(CLIENTS)) && !has_credentials && !is_declined;
+}
+
 static bool
 is_lost(Audience audience, Restriction kind)
 {

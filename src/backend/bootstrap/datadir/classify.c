@@ -86,6 +86,7 @@ datadir_is_of_log(const char *name)
 		   strcmp(name, strchr(WAL_PREPARE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_SPARE_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_KEY_NAME, '/') + 1) == 0 ||
 		   strcmp(name, strchr(WAL_STOP_NAME, '/') + 1) == 0;
 }
 

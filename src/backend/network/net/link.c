@@ -487,7 +487,7 @@ headers_done(NetLink *link)
 		return;
 	if (link->has_origin)
 	{
-		net_link_refuse(link, GRPC_PERMISSION_DENIED, "a peer link cannot have an Origin");
+		net_link_refuse(link, GRPC_PERMISSION_DENIED, "a peer link cannot have an Origin", NULL);
 		return;
 	}
 	if (link->dials && link->own.http_status != 200)
@@ -775,10 +775,10 @@ net_link_accept(NetLink *link, const NetLinkField *fields, uint32_t count)
 }
 
 void
-net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text)
+net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text, const NetLinkField *extra)
 {
 	char code[8], encoded[FIELD_TEXT_MAX];
-	nghttp2_nv headers[4] = {field(":status", link->has_origin ? "403" : "200"),
+	nghttp2_nv headers[5] = {field(":status", link->has_origin ? "403" : "200"),
 							 field("content-type", "application/grpc")};
 	size_t length =
 		grpc_message_encode(text, strlen(text), (uint8_t *) encoded, sizeof(encoded) - 1);
@@ -787,8 +787,17 @@ net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text)
 	snprintf(code, sizeof(code), "%d", grpc_code);
 	headers[2] = field("grpc-status", code);
 	headers[3] = field("grpc-message", encoded);
-	(void) nghttp2_submit_response(link->ng, link->own.id, headers, 4, NULL);
+	if (extra != NULL)
+		headers[4] = field(extra->name, extra->value);
+	(void) nghttp2_submit_response(link->ng, link->own.id, headers, extra != NULL ? 5 : 4, NULL);
 	end_link(link, grpc_code, text);
+}
+
+uint32_t
+net_link_end_fields(const NetLink *link, const NetLinkField **fields)
+{
+	*fields = link->fields;
+	return link->field_count;
 }
 
 void

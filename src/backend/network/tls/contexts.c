@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
@@ -603,12 +604,12 @@ tls_contexts_load(Side *side, bool is_retry)
 bool
 tls_library_init(void)
 {
-	uint8_t digest[EVP_MAX_MD_SIZE];
+	uint8_t digest[EVP_MAX_MD_SIZE], zeros[32] = {};
 
 	tls_set_up_memory();
 	/* Providers are activated on first use, which must precede the sandbox. */
 	if (OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1 &&
-		EVP_Digest("", 0, digest, NULL, EVP_sha256(), NULL) == 1)
+		HMAC(EVP_sha256(), zeros, sizeof(zeros), zeros, 0, digest, NULL) != NULL)
 		return true;
 	log_error("could not initialize OpenSSL: check openssl.cnf and its providers",
 			  LOG_TEXT("error", tls_library_error()));

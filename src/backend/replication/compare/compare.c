@@ -26,6 +26,7 @@
 #include "base/utils/config.h"
 #include "base/utils/log.h"
 #include "compare_int.h"
+#include "network/peerkey/peerkey.h"
 #include "network/sandbox/confine.h"
 #include "network/tls/contexts.h"
 #include "replication/compare/compare.h"
@@ -142,6 +143,7 @@ typedef struct HashFetch
 {
 	uint64_t cluster_id;
 	MemberHash *result; /* its id is set in advance */
+	PeerKeyCheck check;
 } HashFetch;
 
 /* The JSON omits zeros, for which json_integer_value() returns 0. */
@@ -153,8 +155,11 @@ parse_hash_response(void *arg, const PeerHttpResponse *response, char error[PEER
 	const json_t *header = json_object_get(object, "header");
 	bool is_valid = response->cluster_id == fetch->cluster_id &&
 					response->member_id == fetch->result->id && json_is_object(header);
+	/* Another installation has the same IDs, and its hash would raise the CORRUPT alarm. */
+	bool is_proven = peer_key_admits(&fetch->check, PROOF_RESPONSE, bytes_of_text(response->body),
+									 response->proof);
 
-	if (is_valid)
+	if (is_valid && is_proven)
 	{
 		fetch->result->hash = (uint32_t) json_integer_value(json_object_get(object, "hash"));
 		fetch->result->compact_revision =
@@ -162,17 +167,20 @@ parse_hash_response(void *arg, const PeerHttpResponse *response, char error[PEER
 		fetch->result->revision = json_integer_value(json_object_get(header, "revision"));
 	}
 	else
-		snprintf(error, PEER_ERROR_SIZE, "a different member responded at its URL");
+		snprintf(error, PEER_ERROR_SIZE,
+				 is_valid ? "the node at its URL did not prove the peer key"
+						  : "a different member responded at its URL");
 	json_decref(object);
-	return is_valid ? RUSD_OK : RUSD_IO;
+	return is_valid && is_proven ? RUSD_OK : RUSD_IO;
 }
 
 static Status
 fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revision,
 				  uint64_t limit_ns, MemberHash *result)
 {
-	char headers[96], body[48], error[PEER_ERROR_SIZE] = "member has no URL";
-	HashFetch fetch = {.cluster_id = cluster_id, .result = result};
+	char headers[96 + PEER_KEY_LINES_BYTES], body[48], error[PEER_ERROR_SIZE] = "member has no URL";
+	HashFetch fetch = {
+		.cluster_id = cluster_id, .result = result, .check = peer_key_begin(my_shm, member->id)};
 	PeerHttpRequest request = {.path = "/members/hashkv",
 							   .headers = headers,
 							   .body = body,
@@ -184,6 +192,7 @@ fetch_member_hash(const StoreMember *member, uint64_t cluster_id, int64_t revisi
 	snprintf(headers, sizeof(headers),
 			 "Content-Type: application/json\r\nX-Etcd-Cluster-ID: %" PRIx64 "\r\n", cluster_id);
 	snprintf(body, sizeof(body), "{\"revision\":%" PRId64 "}", revision);
+	peer_key_request_lines(&fetch.check, bytes_of_text(body), headers + strlen(headers));
 	for (uint32_t i = 0; i < member->peer_url_count && status != RUSD_OK && !stop_requested; i++)
 	{
 		uint64_t now = clock_os.monotonic_ns(&clock_os);

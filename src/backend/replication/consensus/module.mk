@@ -13,6 +13,7 @@ SERVER_OBJS += src/backend/replication/consensus/inbox.o
 SERVER_OBJS += src/backend/replication/consensus/intake.o
 SERVER_OBJS += src/backend/replication/consensus/judge.o
 SERVER_OBJS += src/backend/replication/consensus/lessor.o
+SERVER_OBJS += src/backend/replication/consensus/peerkey.o
 SERVER_OBJS += src/backend/replication/consensus/peers.o
 SERVER_OBJS += src/backend/replication/consensus/raftmain.o
 SERVER_OBJS += src/backend/replication/consensus/reads.o

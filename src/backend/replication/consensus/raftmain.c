@@ -127,6 +127,7 @@ raft_main(void)
 		.catchup_entries = (uint64_t) config.snapshot_catchup_entries,
 		.lease_checkpoints = config_gate("LeaseCheckpoint"),
 		.keepalive_waits = !config_gate("FastLeaseKeepAlive"),
+		.uses_peer_key = true,
 		.repairs_data = config.corrupt_mend,
 		.fair_scheduling_off = !config.fair_scheduling,
 		.quota = config_serves_when_full() ? config_quota_requested() : 0,

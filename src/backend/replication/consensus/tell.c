@@ -275,6 +275,7 @@ tell_control(Consensus *c)
 	tell->is_ready |= !was_ready && c->own.requests[OWN_ATTRIBUTES].is_done &&
 					  !membership_delays_serving(c, &control) &&
 					  !c->own.requests[OWN_VERSION].is_open && !root_auth_delays_serving(c) &&
+					  !peer_key_delays_serving(c) &&
 					  !fence_delays_serving(shm, c->now_ns, &tell->fence_deadline_ns);
 	control.ready = tell->is_ready;
 	/* Patroni refuses a lower term.  Read after `is_ready`, which implies that the skip is applied. */

@@ -46,6 +46,7 @@ is_member_file(const char *name)
 	return strcmp(name, CONTROL_FILE) == 0 || strcmp(name, CONTROL_FILE ".new") == 0 ||
 		   data_file_parse(name, &generation) || text_has_prefix(name, FENCE_FILE_PREFIX) ||
 		   strcmp(name, ORIGINAL_FILE) == 0 || strcmp(name, strchr(WAL_STATE_NAME, '/') + 1) == 0 ||
+		   strcmp(name, strchr(WAL_KEY_NAME, '/') + 1) == 0 ||
 		   wal_segment_parse(name, &sequence, &first_index);
 }
 

@@ -72,6 +72,7 @@ typedef struct Acceptor
 	PeerHello hello;
 	/* When the hello came, if it is valid but not accepted yet.  It is 0 if no such hello waits. */
 	uint64_t came_ns;
+	uint64_t challenged_ns; /* came_ns of a hello whose proof is awaited; otherwise 0 */
 	bool is_accepted;
 	bool is_control;
 	bool history_is_settled; /* for identity_recheck() */
@@ -159,13 +160,16 @@ static void
 peer_accept_refuse(Acceptor *acceptor, GrpcCode code, const char *why)
 {
 	const PeerHello *hello = &acceptor->hello;
+	PeerProof proof = peer_key_prove(&acceptor->wire->check, PROOF_REFUSAL,
+									 (Bytes){&(uint8_t){(uint8_t) code}, 1});
 
 	log_warn("rejected a peer connection", LOG_TEXT("remote-addr", acceptor->address),
 			 LOG_TEXT("reason", why), LOG_ID("remote-peer-id", hello->from),
 			 LOG_ID("remote-peer-cluster-id", hello->cluster_id),
 			 LOG_TEXT("remote-peer-version", hello->version),
 			 LOG_UNSIGNED("remote-peer-protocol", hello->protocol));
-	net_link_refuse(acceptor->wire->link, code, why);
+	net_link_refuse(acceptor->wire->link, code, why,
+					*proof.text != '\0' ? &(NetLinkField){PEER_KEY_PROOF, proof.text} : NULL);
 }
 
 static uint64_t
@@ -190,18 +194,13 @@ has_lost_its_place(Acceptor *acceptor)
 }
 
 static void
-welcome(Acceptor *acceptor)
+admit(Acceptor *acceptor)
 {
 	const PeerHello *hello = &acceptor->hello;
-	char request_max[16], level[16];
-	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max}, {PEER_LEVEL, level}};
 
 	acceptor->is_accepted = true;
 	acceptor->wire->disk_bound_peer = acceptor->is_control ? 0 : hello->from;
 	atomic_store_explicit(&my_area->counted_member, hello->from, memory_order_relaxed);
-	snprintf(request_max, sizeof(request_max), "%" PRIu32, consensus_request_max(&my_shm->layout));
-	snprintf(level, sizeof(level), "%d", RUSD_LEVEL);
-	net_link_accept(acceptor->wire->link, answer, lengthof(answer));
 	memcpy(my_area->link_urls, hello->urls, LINK_URLS_BYTES);
 	atomic_store_explicit(&my_area->link_incarnation, hello->incarnation, memory_order_relaxed);
 	atomic_store_explicit(&my_area->link_member, hello->from, memory_order_release);
@@ -219,6 +218,58 @@ welcome(Acceptor *acceptor)
 	(void) kill(getppid(), SIGURG);
 }
 
+/* [peer-5] After a challenge, nothing is published or sent until the first message answers it. */
+static void
+welcome(Acceptor *acceptor)
+{
+	PeerKeyCheck *check = &acceptor->wire->check;
+	char request_max[16], level[16], challenge[20];
+	PeerProof proof;
+	const NetLinkField answer[] = {{PEER_REQUEST_MAX, request_max},
+								   {PEER_LEVEL, level},
+								   {PEER_KEY_NONCE, challenge},
+								   {PEER_KEY_PROOF, proof.text}};
+
+	peer_key_challenge(check);
+	proof = peer_key_prove(check, PROOF_WELCOME, (Bytes){});
+	snprintf(request_max, sizeof(request_max), "%" PRIu32, consensus_request_max(&my_shm->layout));
+	snprintf(level, sizeof(level), "%d", RUSD_LEVEL);
+	snprintf(challenge, sizeof(challenge), "%" PRIx64, check->challenge);
+	net_link_accept(acceptor->wire->link, answer, *proof.text != '\0' ? lengthof(answer) : 2);
+	if (check->challenge == 0)
+		admit(acceptor);
+	else
+	{
+		acceptor->challenged_ns = acceptor->came_ns;
+		acceptor->begun_ns = clock_os.monotonic_ns(&clock_os);
+	}
+}
+
+static void
+take_proof(Acceptor *acceptor, Bytes proof)
+{
+	if (!peer_key_admits(&acceptor->wire->check, PROOF_DIALER, (Bytes){}, proof))
+		log_warn("closed a peer connection: its proof of the peer key is wrong",
+				 LOG_TEXT("remote-addr", acceptor->address),
+				 LOG_ID("remote-peer-id", acceptor->hello.from));
+	/* [peer-7] Another incarnation may have been admitted since the hello. */
+	else if (peer_find_double(my_shm, &acceptor->hello, acceptor->challenged_ns) == 0)
+		admit(acceptor);
+	acceptor->wire->is_lost |= !acceptor->is_accepted;
+	acceptor->challenged_ns = 0;
+}
+
+/* Refuses a hello without a key.  A lagging member does not know yet that a new one is exempt. */
+static GrpcCode
+judge_key(const PeerKeyCheck *check, const RaftConfiguration *members)
+{
+	if (!peer_key_is_lacking(check))
+		return 0;
+	return raft_configuration_find(members, check->other_id) < members->member_count
+			   ? PEER_CODE_REVERTED
+			   : PEER_CODE_STRANGER;
+}
+
 /*
  * Accepts or refuses the member that has sent the hello.  Until this member knows whether the other
  * one has a place, or whether two nodes run as that member, this function does nothing, and
@@ -228,11 +279,15 @@ static void
 peer_accept_judge(Acceptor *acceptor)
 {
 	const HistoryIdentity *other = &acceptor->hello.identity;
+	RaftConfiguration members;
 	HistoryIdentity own;
 	GrpcCode code;
 
 	if (!identity_read(my_shm, &own))
 		return;
+	/* The applier publishes an exemption before its member, so read them in the opposite order. */
+	(void) shm_configuration_read(my_shm, &members);
+	acceptor->wire->check = peer_key_respond(my_shm, acceptor->hello.from, acceptor->hello.nonce);
 	code = peer_standing(&acceptor->access, &acceptor->hello);
 	/* What this history knows about a member id does not apply to a member of another history. */
 	if (identity_conflicts(other, &own) &&
@@ -249,6 +304,9 @@ peer_accept_judge(Acceptor *acceptor)
 	if (code == PEER_CODE_HISTORY && identity_excludes(other, &own))
 		condition_report(my_area, CONDITION_HISTORY_MISMATCH, acceptor->hello.from,
 						 clock_os.monotonic_ns(&clock_os));
+	/* [peerkey-4] */
+	if (code == 0)
+		code = judge_key(&acceptor->wire->check, &members);
 	if (code == 0)
 		code = peer_find_double(my_shm, &acceptor->hello, acceptor->came_ns);
 	if (code == 0 && acceptor->serves && acceptor->hello.repair_index != 0)
@@ -261,11 +319,11 @@ peer_accept_judge(Acceptor *acceptor)
 	if (code == PEER_CODE_UNKNOWN ||
 		(code == 0 && acceptor->serves && peer_is_cut_off(acceptor->hello.from)))
 		return;
-	acceptor->came_ns = 0;
 	if (code == 0)
 		welcome(acceptor);
 	else
 		peer_accept_refuse(acceptor, code, peer_standing_text(code));
+	acceptor->came_ns = 0;
 }
 
 static void
@@ -376,6 +434,11 @@ peer_accept_on_message(void *arg, const uint8_t *data, size_t length)
 	ProposalPiece piece;
 	uint32_t offset = 0;
 
+	if (unlikely(acceptor->challenged_ns != 0))
+	{
+		take_proof(acceptor, (Bytes){data, length});
+		return;
+	}
 	acceptor->has_received = acceptor->serves;
 	if (acceptor->wire->is_lost || !acceptor->is_accepted || acceptor->serves)
 		return;
@@ -453,14 +516,14 @@ acceptor_sleep_ms(const Acceptor *acceptor)
 /* ---- probes ---------------------------------------------------------------------------------- */
 
 static Status
-serve_probe(const NetHttp *http, Arena *arena, const char **body)
+serve_probe(const NetHttp *http, bool is_member, Arena *arena, const char **body)
 {
 	ProbeRequest request = probe_request_decode(net_http_header(http, PROBE_HEADER));
 	ProbeReport *report = LARGE_STATIC(ProbeReport);
 	char *text;
 
 	/* A member that knows none of the current members cannot learn this from a refused link. */
-	if (probe_proves_removal(my_shm, &request))
+	if (is_member && probe_proves_removal(my_shm, &request))
 		_exit(EXIT_REMOVED);
 	if (!probe_report_running(my_shm, report))
 		return RUSD_AGAIN;
@@ -538,6 +601,9 @@ take_link(PeerWire *wire, const char *address, uint64_t lent_to)
 			return;
 		}
 	}
+	if (acceptor.challenged_ns != 0 && !stop_requested)
+		log_warn("a peer connection has ended without a proof of the peer key",
+				 LOG_TEXT("remote-addr", address), LOG_ID("remote-peer-id", acceptor.hello.from));
 	if (acceptor.is_accepted && !stop_requested)
 		log_info("peer connection closed", LOG_ID("remote-peer-id", acceptor.hello.from),
 				 LOG_TEXT("remote-addr", address));
@@ -568,7 +634,8 @@ peer_accept_main(const Connection *connection)
 		case SPEAKS_HTTP:
 			close(listener);
 			confine(CONFINE_BACKEND);
-			front_peer_page = (FrontPeerPage){.path = PROBE_PATH, .serve = serve_probe};
+			front_peer_page =
+				(FrontPeerPage){.path = PROBE_PATH, .header = PROBE_HEADER, .serve = serve_probe};
 			session_main(connection, &wire.stream);
 		case SPEAKS_HTTP2:
 			close(listener);
@@ -588,10 +655,10 @@ peer_lend_main(void)
 	static PeerWire wire = {.socket = -1};
 	uint64_t to = atomic_load_explicit(&my_shm->heads[my_slot].member_id, memory_order_relaxed);
 	PageAccess access = {.shm = my_shm, .area = my_area, .slot = my_slot, .wait = page_wait_latch};
-	PeerLoan loan = {.magic = PEER_LOAN_MAGIC,
-					 .cluster_id = my_shm->recovered->cluster_id,
+	PeerLoan loan = {.cluster_id = my_shm->recovered->cluster_id,
 					 .from = my_shm->recovered->member_id,
 					 .to = to};
+	PeerKeyCheck check;
 	const BackendArea *area;
 	char text[CONFIG_URL_SIZE];
 	ConfigUrl url;
@@ -619,7 +686,12 @@ peer_lend_main(void)
 		_exit(0);
 	tls_contexts_keep(TLS_NO_SIDE);
 	confine(CONFINE_PEER_INCOMING);
-	if (stream_write(&wire.stream, (const uint8_t *) &loan, sizeof(loan)) != sizeof(loan))
+	check = peer_key_respond(my_shm, to, 0);
+	memcpy(loan.magic, PEER_LOAN_MAGIC, sizeof(loan.magic));
+	memcpy(loan.proof, peer_key_prove(&check, PROOF_LOAN, (Bytes){}).text, sizeof(loan.proof));
+	loan.has_proof = loan.proof[0] != '\0';
+	if (stream_write(&wire.stream, (const uint8_t *) &loan, peer_loan_length(&loan)) !=
+		(ssize_t) peer_loan_length(&loan))
 		_exit(0);
 	atomic_store_explicit(&my_area->link_is_up, 1, memory_order_relaxed);
 	take_link(&wire, route->url->text, to);

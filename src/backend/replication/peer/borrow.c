@@ -41,18 +41,20 @@ typedef struct Relay
 	uint8_t bytes[RELAY_BYTES];
 } Relay;
 
-/* Returns the ID of the lending peer, or 0 on failure or if it addressed another member. */
+/* Returns the ID of the lending peer, or 0 on failure or if the loan is rejected. */
 static uint64_t
 read_lender(PeerWire *wire, const char *address)
 {
 	const NodeRecovered *own = my_shm->recovered;
 	uint64_t end = clock_os.monotonic_ns(&clock_os) + LOAN_TIMEOUT_NS;
-	PeerLoan loan;
+	PeerLoan loan = {};
+	PeerKeyCheck check;
 	size_t length = 0;
 
-	while (length < sizeof(loan))
+	while (length < peer_loan_length(&loan))
 	{
-		ssize_t got = stream_read(&wire->stream, (uint8_t *) &loan + length, sizeof(loan) - length);
+		ssize_t got = stream_read(&wire->stream, (uint8_t *) &loan + length,
+								  peer_loan_length(&loan) - length);
 
 		if (got > 0)
 			length += (size_t) got;
@@ -66,11 +68,18 @@ read_lender(PeerWire *wire, const char *address)
 									 WAIT_EVENT_PEER_RECEIVE);
 		}
 	}
-	if (loan.cluster_id == own->cluster_id && loan.to == own->member_id)
+	check = peer_key_respond(my_shm, loan.from, 0);
+	if (loan.cluster_id != own->cluster_id || loan.to != own->member_id)
+		log_warn("rejected a reverse connection intended for another member",
+				 LOG_TEXT("remote-addr", address), LOG_ID("remote-peer-id", loan.from),
+				 LOG_ID("remote-peer-cluster-id", loan.cluster_id));
+	/* A stranger that lends could relay the link to the real member, and so read it. */
+	else if (!peer_key_admits(&check, PROOF_LOAN, (Bytes){},
+							  (Bytes){(const uint8_t *) loan.proof, sizeof(loan.proof)}))
+		log_warn("rejected a reverse connection without a proof of the peer key",
+				 LOG_TEXT("remote-addr", address), LOG_ID("remote-peer-id", loan.from));
+	else
 		return loan.from;
-	log_warn("rejected a reverse connection intended for another member",
-			 LOG_TEXT("remote-addr", address), LOG_ID("remote-peer-id", loan.from),
-			 LOG_ID("remote-peer-cluster-id", loan.cluster_id));
 	return 0;
 }
 

@@ -177,13 +177,15 @@ peer_history_differs(const PeerWire *wire, GrpcCode grpc_code, const char *text)
 
 /* The result is valid until the next call. */
 static const PeerHelloText *
-make_hello(const PeerRoute *route, const TransferBase *base, const HistoryIdentity *identity)
+make_hello(const PeerRoute *route, const TransferBase *base, PeerWire *wire)
 {
 	static PeerHelloText hello;
 	static char urls[LINK_URLS_BYTES];
 
 	peer_places_own(route->access, urls);
-	peer_hello_make(&hello, route->to, urls, base, route->repair_index, identity);
+	wire->check = peer_key_begin(my_shm, route->to);
+	peer_hello_make(&hello, route->to, urls, base, route->repair_index, &wire->sent,
+					wire->check.nonce);
 	return &hello;
 }
 
@@ -195,7 +197,7 @@ peer_send_hello(const PeerRoute *route, const ConfigUrl *url, const char *path, 
 
 	if (!identity_read(my_shm, &wire->sent))
 		return outbound_fail(&wire->stream, RUSD_AGAIN, "this member's history is not known yet");
-	hello = make_hello(route, &(TransferBase){0}, &wire->sent);
+	hello = make_hello(route, &(TransferBase){0}, wire);
 	if (net_link_dial_again(wire->link, config_url_authority(url, authority), path, hello->fields,
 							lengthof(hello->fields)) != RUSD_OK)
 		return outbound_fail(&wire->stream, RUSD_IO, "could not open an HTTP/2 stream");
@@ -214,7 +216,7 @@ peer_connect(PeerRoute *route, const char *path, const TransferBase *base,
 	{
 		if (!wait_for_identity(&wire->sent))
 			return RUSD_STOPPED;
-		hello = make_hello(route, base, &wire->sent);
+		hello = make_hello(route, base, wire);
 		if (net_link_dial(config_url_authority(route->url, authority), path, hello->fields,
 						  lengthof(hello->fields), handlers, message_max, &wire->link) == RUSD_OK)
 			break;

@@ -129,14 +129,24 @@ peer_fetch_wait_for_raft(const Fetch *fetch)
 }
 
 static void
+peer_fetch_on_end(void *arg, GrpcCode grpc_code, const char *text)
+{
+	Fetch *fetch = arg;
+
+	fetch->has_ended = true;
+	fetch->end_code = grpc_code;
+	snprintf(fetch->reason, sizeof(fetch->reason), "%s", text);
+}
+
+static void
 peer_fetch_on_open(void *arg, const char *path, const NetLinkField *fields, uint32_t count)
 {
 	Fetch *fetch = arg;
 
 	(void) path;
-	(void) fields;
-	(void) count;
-	if (peer_is_cut_off(fetch->from))
+	if (!peer_answer_is_proven(&fetch->wire, fields, count))
+		peer_fetch_on_end(fetch, PEER_CODE_OTHER, PEER_UNPROVEN);
+	if (fetch->has_ended || peer_is_cut_off(fetch->from))
 	{
 		fetch->wire.is_lost = true;
 		return;
@@ -177,16 +187,6 @@ peer_fetch_on_message(void *arg, const uint8_t *data, size_t length)
 								.index = header->root.applied_index,
 								.log_term = header->root.applied_term};
 	fetch->configuration = header->configuration;
-}
-
-static void
-peer_fetch_on_end(void *arg, GrpcCode grpc_code, const char *text)
-{
-	Fetch *fetch = arg;
-
-	fetch->has_ended = true;
-	fetch->end_code = grpc_code;
-	snprintf(fetch->reason, sizeof(fetch->reason), "%s", text);
 }
 
 /* Tells the sender that the state is complete.  Otherwise it would offer its state again. */

@@ -6,6 +6,8 @@
  */
 #include "rusd.h"
 
+#include "base/ipc/process.h"
+#include "network/peerkey/peerkey.h"
 #include "network/tls/contexts.h"
 #include "replication/peer/probe.h"
 
@@ -23,7 +25,7 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 		   char error[PEER_ERROR_SIZE])
 {
 	char value[PROBE_REQUEST_BYTES];
-	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4] = "";
+	char header[sizeof(PROBE_HEADER) + sizeof(value) + 4 + PEER_KEY_LINES_BYTES] = "";
 	ProbeOutcome outcome;
 	const PeerHttpRequest spec = {.path = PROBE_PATH,
 								  .headers = header,
@@ -42,6 +44,13 @@ probe_send(const ConfigUrl *url, const ProbeRequest *request, int timeout_ms, Pr
 	{
 		probe_request_encode(request, value);
 		snprintf(header, sizeof(header), PROBE_HEADER ": %s\r\n", value);
+	}
+	/* The proof covers the history ID, and a removal is final there, so a replay does no harm. */
+	if (request != NULL && request->removed_id != 0)
+	{
+		PeerKeyCheck check = peer_key_begin(my_shm, request->removed_id);
+
+		peer_key_request_lines(&check, bytes_of_text(value), header + strlen(header));
 	}
 	/* A member may probe for longer than its certificate is valid. */
 	if (config_url_has_tls(url))

@@ -13,6 +13,7 @@
 
 #include "base/ipc/process.h"
 #include "base/port/largestatic.h"
+#include "network/peerkey/peerkey.h"
 #include "replication/peer/call.h"
 
 /* Even the list of 64 members with 16 URLs each is shorter. */
@@ -119,6 +120,7 @@ Status
 peer_response_parse(const char *text, PeerHttpResponse *response, char error[PEER_ERROR_SIZE])
 {
 	const char *body = strstr(text, "\r\n\r\n");
+	const char *proof;
 
 	if (strncmp(text, "HTTP/1.1 ", 9) != 0 || body == NULL)
 	{
@@ -134,6 +136,8 @@ peer_response_parse(const char *text, PeerHttpResponse *response, char error[PEE
 	}
 	response->cluster_id = find_id(text, body - 4, "\r\nX-Etcd-Cluster-ID:");
 	response->member_id = find_id(text, body - 4, "\r\nX-Server-From:");
+	proof = find_number(text, body - 4, "\r\n" PEER_KEY_PROOF ":");
+	response->proof = (Bytes){(const uint8_t *) proof, proof != NULL ? strcspn(proof, " \t\r") : 0};
 	response->body = body;
 	return RUSD_OK;
 }

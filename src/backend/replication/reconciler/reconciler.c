@@ -420,6 +420,15 @@ read_initial_list(void)
 	return list;
 }
 
+static bool
+guards_replacement(void)
+{
+	RootAuth auth;
+
+	return config_guards_replacement(!shm_auth_read(my_shm, UINT64_MAX, &auth) ||
+									 auth.enabled != 0);
+}
+
 does_not_return void
 reconciler_main(bool (*archived_end)(uint64_t history_id, LogPosition *end))
 {
@@ -450,9 +459,12 @@ reconciler_main(bool (*archived_end)(uint64_t history_id, LogPosition *end))
 	while (!stop_requested)
 	{
 		ReconcileAction action;
-		Status status = reconcile_step(reconciler, &access, reconciler_now(), &action);
-		bool has_acted = action.kind == RECONCILE_PROBE;
+		Status status;
+		bool has_acted;
 
+		reconciler->replaces_none = guards_replacement();
+		status = reconcile_step(reconciler, &access, reconciler_now(), &action);
+		has_acted = action.kind == RECONCILE_PROBE;
 		if (status != RUSD_OK)
 			(void) snprintf(reconciler->problem, sizeof(reconciler->problem),
 							"could not read the members: %s", status_text(status));

@@ -306,6 +306,8 @@ wal_initialize(FileOps *fs, uint64_t segment_bytes, uint64_t cluster_id, uint64_
 
 	/* A WAL must never exist with an earlier state file, or with none, which implies a floor. */
 	if (result == 0 || result == -EEXIST)
+		result = fs->unlink(fs, WAL_KEY_NAME);
+	if (result == 0 || result == -ENOENT)
 		result = fs->unlink(fs, WAL_STATE_NAME);
 	if (result == 0 || result == -ENOENT)
 		result = wal_state_write(fs, &state, 0);

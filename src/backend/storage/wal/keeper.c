@@ -3,8 +3,9 @@
  *	  Keeps the body of wal/state current while the member runs.
  *
  * Runs in the walwriter, the only process that writes the file after startup.  It collects what
- * other processes publish: the vote floor, the members, the feature level and data repairs.  These
- * change rarely, and go to both copies.  writer.c supplies the position, the term and the vote.
+ * other processes publish: the vote floor, the members, the peer key, the feature level and data
+ * repairs.  These change rarely, and go to both copies.  writer.c supplies the position, the term and
+ * the vote.
  *
  * src/backend/storage/wal/keeper.c
  */
@@ -13,6 +14,7 @@
 #include "base/format/entry.h"
 #include "base/ipc/inject.h"
 #include "base/ipc/latch.h"
+#include "base/ipc/peerkey.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/repairs.h"
 #include "base/ipc/root.h"
@@ -74,6 +76,22 @@ update_members(WalKeeper *keeper)
 	keeper->is_dirty |= keeper->state.body.flags != flags;
 }
 
+static void
+update_peer_key(WalKeeper *keeper)
+{
+	uint64_t changes = atomic_load(&keeper->shm->peer_key->change_count);
+	PeerKey *kept = &keeper->state.body.peer_key;
+	PeerKey stored;
+
+	if (likely(changes == keeper->peer_key_changes) || !shm_peer_key_read(keeper->shm, &stored))
+		return;
+	keeper->peer_key_changes = changes;
+	if (memcmp(peer_key_newest(&stored, kept), kept, sizeof(*kept)) == 0)
+		return;
+	*kept = stored;
+	keeper->is_dirty = true;
+}
+
 bool
 wal_keeper_collect(WalKeeper *keeper)
 {
@@ -106,6 +124,7 @@ wal_keeper_collect(WalKeeper *keeper)
 		keeper->is_dirty = true;
 	}
 	update_members(keeper);
+	update_peer_key(keeper);
 	return keeper->is_dirty;
 }
 
@@ -181,6 +200,35 @@ delete_set_aside(WalKeeper *keeper)
 		log_warn("could not delete the segments of the corrupt WAL", LOG_ERRNO(-result));
 }
 
+/* [peerkey-2] The spare serves a member that loses wal/state together with its store. */
+static void
+keep_spare(WalKeeper *keeper)
+{
+	const PeerKey *key = &keeper->state.body.peer_key;
+	int result = keeper->is_unwritten ? -ENOSPC : 0;
+	PeerKeyCopies before = atomic_load(&keeper->shm->peer_key->copies), copies;
+	WalState spare;
+
+	if (key->index == 0 || (keeper->is_dirty && result == 0))
+		return;
+	spare = wal_state_read_spare(keeper->fs, &keeper->state);
+	/* After a failed sync, the file may be right only in the OS page cache. */
+	if (result == 0 && (before == KEY_COPIES_FAILING || spare.valid_copies < WAL_STATE_COPIES ||
+						memcmp(&spare.body.peer_key, key, sizeof(*key)) != 0))
+	{
+		spare.body.peer_key = *key;
+		result = wal_state_write(keeper->fs, &spare, 0);
+	}
+	copies = result == 0 ? KEY_COPIES_DURABLE : KEY_COPIES_FAILING;
+	if (copies == before)
+		return;
+	atomic_store(&keeper->shm->peer_key->copies, copies);
+	latch_set(&keeper->shm->latches[PROC_RAFT]);
+	if (result < 0)
+		log_warn("could not store the peer key: retrying", LOG_TEXT("file", WAL_KEY_NAME),
+				 LOG_ERRNO(-result));
+}
+
 bool
 wal_keeper_check(WalKeeper *keeper, uint64_t now_ns)
 {
@@ -189,6 +237,7 @@ wal_keeper_check(WalKeeper *keeper, uint64_t now_ns)
 	{
 		keeper->check_at_ns = now_ns + CHECK_INTERVAL_NS;
 		verify_file(keeper);
+		keep_spare(keeper);
 		atomic_store(&keeper->shm->repairs->recent,
 					 repair_limit_recent(&keeper->state.body, keeper->reset, unix_time(keeper)));
 	}

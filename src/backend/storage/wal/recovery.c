@@ -249,6 +249,7 @@ update_state_body(Recovery *recovery)
 	WalState *state = &recovery->scanner.state;
 	WalStateBody *body = &state->body;
 	bool may_have_floor = result->directory_version >= LEVEL_REPAIR;
+	WalState spare = wal_state_read_spare(recovery->scanner.fs, state);
 
 	result->rewrote_state =
 		state->valid_copies < WAL_STATE_COPIES && (state->exists || may_have_floor);
@@ -257,6 +258,7 @@ update_state_body(Recovery *recovery)
 	body->segment_bytes = recovery->scanner.newest.segment_bytes;
 	body->directory_version = result->directory_version;
 	body->program_level = RUSD_LEVEL;
+	body->peer_key = *peer_key_newest(&body->peer_key, &spare.body.peer_key);
 	body->flags &= ~(uint32_t) WAL_STATE_REBUILDING;
 	wal_state_set_members(state, &result->configuration);
 	/* The lost file may have held a floor.  During a repair the configuration may be outdated. */

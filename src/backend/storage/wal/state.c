@@ -22,12 +22,19 @@ wal_state_checksum(const WalStateCopy *copy)
 	return crc32c(0, (const uint8_t *) copy + sizeof(copy->crc), sizeof(*copy) - sizeof(copy->crc));
 }
 
-int
-wal_state_read(FileOps *fs, uint64_t cluster_id, uint64_t member_id, WalState *state)
+static const char *
+wal_state_name(const WalState *state)
 {
-	int file = fs->open(fs, WAL_STATE_NAME, O_RDONLY);
+	return state->is_spare ? WAL_KEY_NAME : WAL_STATE_NAME;
+}
 
-	*state = (WalState){.cluster_id = cluster_id, .member_id = member_id, .exists = file >= 0};
+static int
+wal_state_load(FileOps *fs, WalState *state)
+{
+	uint64_t cluster_id = state->cluster_id, member_id = state->member_id;
+	int file = fs->open(fs, wal_state_name(state), O_RDONLY);
+
+	state->exists = file >= 0;
 	if (file < 0)
 		return file == -ENOENT ? 0 : file;
 	for (uint32_t i = 0; i < WAL_STATE_COPIES; i++)
@@ -54,6 +61,23 @@ wal_state_read(FileOps *fs, uint64_t cluster_id, uint64_t member_id, WalState *s
 }
 
 int
+wal_state_read(FileOps *fs, uint64_t cluster_id, uint64_t member_id, WalState *state)
+{
+	*state = (WalState){.cluster_id = cluster_id, .member_id = member_id};
+	return wal_state_load(fs, state);
+}
+
+WalState
+wal_state_read_spare(FileOps *fs, const WalState *state)
+{
+	WalState spare = {
+		.cluster_id = state->cluster_id, .member_id = state->member_id, .is_spare = true};
+
+	(void) wal_state_load(fs, &spare);
+	return spare;
+}
+
+int
 wal_state_write(FileOps *fs, WalState *state, uint64_t flushed)
 {
 	WalStateCopy copy = {.magic = WAL_STATE_MAGIC,
@@ -63,13 +87,13 @@ wal_state_write(FileOps *fs, WalState *state, uint64_t flushed)
 						 .sequence = state->sequence + 1,
 						 .body = state->body};
 	/* Opening by name each time notices a file that was removed while the member runs. */
-	int file = fs->open(fs, WAL_STATE_NAME, O_RDWR);
+	int file = fs->open(fs, wal_state_name(state), O_RDWR);
 	ssize_t result = 0;
 
 	if (file == -ENOENT)
 	{
 		state->valid_copies = 0;
-		file = fs->open(fs, WAL_STATE_NAME, O_RDWR | O_CREAT);
+		file = fs->open(fs, wal_state_name(state), O_RDWR | O_CREAT);
 	}
 	if (file < 0)
 		return file;

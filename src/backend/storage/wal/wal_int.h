@@ -52,6 +52,7 @@ typedef struct WalKeeper
 	WalState state;
 	int64_t reset; /* --repair-count-reset */
 	uint64_t configuration_changes;
+	uint64_t peer_key_changes;
 	uint64_t rewrites; /* the scrubber's requests that have been seen */
 	uint64_t check_at_ns;
 	bool is_dirty; /* both copies must be written */

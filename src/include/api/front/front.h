@@ -17,12 +17,14 @@
 
 /*
  * A page on the peer port that a higher layer provides.  serve() fills `body` with a string in the
- * arena, or returns RUSD_AGAIN to be called again later.
+ * arena, or returns RUSD_AGAIN to be called again later.  The page is open to all, but only a member
+ * can vouch for the request's `header`.
  */
 typedef struct FrontPeerPage
 {
 	const char *path;
-	Status (*serve)(const NetHttp *http, Arena *arena, const char **body);
+	const char *header;
+	Status (*serve)(const NetHttp *http, bool is_member, Arena *arena, const char **body);
 } FrontPeerPage;
 
 extern FrontPeerPage front_peer_page;

@@ -87,6 +87,8 @@ RUSD_ENTRY(20, BUDGET, "budget", BACKEND, FREES, CLUSTER, budget, records, budge
 RUSD_ENTRY(21, HISTORY, "history", LEADER, TAKES, CLUSTER, history, records, history, ANY, FREE)
 /* Raises the revision past those of a lost history (store/skip.h). */
 RUSD_ENTRY(22, SKIP, "skip", LEADER, TAKES, CLUSTER, skip, records, skip, ANY, FREE)
+/* Sets the peer key, or records that a member has it (network/peerkey/README). */
+RUSD_ENTRY(23, PEER_KEY, "peer-key", MEMBER, ALWAYS, CLUSTER, peer_key, records, peer_key, PEER_KEY, FREE)
 
 /* Term, vote and commit index, without an EntryHeader. */
 RUSD_LOCAL_ENTRY(64, HARD_STATE, "hard-state", MEMBER, hard_state)

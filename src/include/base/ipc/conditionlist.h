@@ -42,6 +42,7 @@ RUSD_CONDITION(REPLICATION_STALLED, "replication-stalled", WARNING, MEMBER, "rep
 RUSD_CONDITION(NOT_REPLICATING, "not-replicating", UNREADY, NONE, "the leader cannot replicate to this member; its data may be stale, so use other members: check its disk, and the network in both directions")
 RUSD_CONDITION(PEER_REFUSED, "peer-refused", WARNING, MEMBER, "a peer link was refused: see the server log; check that peer's certificate, cluster ID and version")
 RUSD_CONDITION(PEER_CANNOT_RECONNECT, "peer-cannot-reconnect", WARNING, MEMBER, "a peer link is open, but new connections to that peer fail: see the server log before restarting a member")
+RUSD_CONDITION(PEER_KEY_PENDING, "peer-key-pending", NOTICE, MEMBER, "a member has not stored the peer key; any host can use its ID on the peer port: start that member, or remove it")
 RUSD_CONDITION(ENTRY_TOO_LARGE, "entry-too-large", UNFIT, NONE, "an entry is too large for this member: raise --max-request-bytes; it stops replicating until it restarts with the value that the other members use")
 RUSD_CONDITION(PROCESS_LIMIT, "process-limit", WARNING, NONE, "the data has outgrown a process limit of this member: raise ulimit -v or -f; it still serves, but stops when its data file is full")
 RUSD_CONDITION(AWAITING_SNAPSHOT, "awaiting-snapshot", UNREADY, NONE, "waiting for a snapshot from the leader; use other members until this one has caught up: rusdctl activity shows the progress")

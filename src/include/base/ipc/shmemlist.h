@@ -30,6 +30,8 @@ RUSD_REGION(segments, ShmWalSegments, READ, "walwriter", sizeof(ShmWalSegments),
 RUSD_REGION(root, ShmRoot, READ, "applier", sizeof(ShmRoot), "the newest root")
 RUSD_REGION(configuration, ShmConfiguration, READ, "applier", sizeof(ShmConfiguration),
 			"the members at the applied index")
+RUSD_REGION(peer_key, struct ShmPeerKey, READ, "applier, walwriter", sizeof(struct ShmPeerKey),
+			"the key that members prove to each other; ipc/peerkey.h")
 RUSD_REGION(leases, struct LeaseTable, READ, "applier", sizeof(struct LeaseTable),
 			"what leases there are; ipc/leases.h")
 RUSD_REGION(tokens, struct TokenTable, READ, "applier", sizeof(struct TokenTable),

@@ -72,6 +72,8 @@ extern uint32_t config_message_max(void);
  */
 extern int config_parse(int argc, char **argv);
 
+/* Must an operator confirm that an empty machine may replace a voter [membership-15]? */
+extern bool config_guards_replacement(bool has_users);
 /* Does any security setting have no effect, as --client-cert-auth without an https URL? */
 extern bool config_ignores_protection(void);
 /* Reports such a setting after config_announce().  Returns false if the member must not start. */

@@ -21,6 +21,7 @@ RUSD_FILE(ARCHIVE_FOLDER, "", DATA, "files that wait for archiving, and what thi
 		  "archiver, restore, forcing", "waiting files: until archived")
 RUSD_FILE(WAL_FOLDER, "", WAL, "WAL segments and state file, or a link to them", "WAL writer",
 		  "permanent")
+RUSD_FILE(WAL_KEY_NAME, "", SHARED, "spare copy of the [peer key](threat-model.md#peer-key)", "WAL writer", "permanent")
 RUSD_FILE(WAL_STOP_NAME, "", SHARED, "keeps etcd from starting here", "startup", "permanent")
 RUSD_FILE(WAL_FOLDER "/" WAL_SET_ASIDE_PREFIX, "*", SHARED, "corrupt segments", "WAL repair",
 		  "see [repair](repair.md)")

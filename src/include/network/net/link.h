@@ -25,7 +25,8 @@ typedef struct NetLinkField
 	const char *value;
 } NetLinkField;
 
-#define NET_LINK_FIELDS_MAX 16
+/* A hello has 15 with those of gRPC, and a proxy may add its own. */
+#define NET_LINK_FIELDS_MAX 24
 /*
  * The gRPC code RESOURCE_EXHAUSTED.  on_end() gets it if a message from the other side is longer
  * than message_max.
@@ -65,7 +66,11 @@ extern void net_link_destroy(NetLink *link);
 
 /* The accepting end must call one of these two functions, once, in on_open() or later. */
 extern void net_link_accept(NetLink *link, const NetLinkField *fields, uint32_t count);
-extern void net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text);
+/* `extra` may be NULL. */
+extern void net_link_refuse(NetLink *link, GrpcCode grpc_code, const char *text,
+							const NetLinkField *extra);
+/* For on_end(): the fields that came with the status.  Returns their number. */
+extern uint32_t net_link_end_fields(const NetLink *link, const NetLinkField **fields);
 
 /*
  * Takes bytes that have come from the socket.  After an error the caller must close the connection.

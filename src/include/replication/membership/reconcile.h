@@ -45,6 +45,7 @@ typedef struct Reconciler
 	bool (*is_candidate_id)(uint64_t id);
 	bool (*is_own_url)(const char *url); /* is it in --initial-advertise-peer-urls? */
 	bool admits_none;                    /* [membership-14] The caller may set it at any time. */
+	bool replaces_none;                  /* [membership-15] The same. */
 
 	/* Why the members differ from the list; empty if they do not, or if this member does not lead. */
 	char problem[RECONCILE_PROBLEM_BYTES];

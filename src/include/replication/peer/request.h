@@ -19,6 +19,7 @@ typedef struct PeerHttpResponse
 {
 	uint64_t cluster_id; /* 0: the header is missing */
 	uint64_t member_id;  /* 0: the header is missing */
+	Bytes proof;         /* of the peer key; empty if the header is missing */
 	const char *body;    /* NUL-terminated */
 } PeerHttpResponse;
 

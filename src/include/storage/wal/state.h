@@ -11,10 +11,13 @@
 #ifndef WAL_STATE_H
 #define WAL_STATE_H
 
+#include "base/format/peerkey.h"
 #include "base/format/walformat.h"
 #include "base/port/fs.h"
 
 #define WAL_STATE_NAME "wal/state"
+/* A spare in the same format, whose body has only the peer key. */
+#define WAL_KEY_NAME "wal/key"
 #define WAL_STATE_MAGIC 0x54535752 /* "RWST" */
 #define WAL_STATE_COPIES 2
 /* Each copy has its own file system block, so a torn update cannot affect the other. */
@@ -44,6 +47,7 @@ typedef struct WalStateBody
 	uint32_t directory_version;            /* the content of RUSD_VERSION */
 	uint32_t program_level;                /* RUSD_LEVEL of the program that started last */
 	int64_t repaired_at[REPAIR_LIMIT + 1]; /* Unix times, the latest first; 0: none */
+	PeerKey peer_key;                      /* a repair needs it before the store has it again */
 } WalStateBody;
 
 typedef struct WalStateCopy
@@ -55,7 +59,8 @@ typedef struct WalStateCopy
 	uint64_t flushed;
 	uint64_t sequence; /* orders copies with the same position */
 	WalStateBody body;
-	uint8_t reserved[WAL_STATE_COPY_BYTES - 136]; /* written as zeros, ignored by readers */
+	/* Written as zeros, ignored by readers. */
+	uint8_t reserved[WAL_STATE_COPY_BYTES - 136 - sizeof(PeerKey)];
 } WalStateCopy;
 
 StaticAssert(sizeof(WalStateCopy) == WAL_STATE_COPY_BYTES, "disk format");
@@ -68,6 +73,7 @@ typedef struct WalState
 	uint64_t flushed;
 	uint64_t sequence;
 	WalStateBody body;
+	bool is_spare; /* of WAL_KEY_NAME */
 	bool exists;
 	uint32_t valid_copies;
 	uint32_t next_copy; /* the older or invalid copy, which the next update overwrites */
@@ -78,6 +84,8 @@ typedef struct WalState
  * `member_id` of 0 matches any.  Returns -errno if the file exists but cannot be opened, else 0.
  */
 extern int wal_state_read(FileOps *fs, uint64_t cluster_id, uint64_t member_id, WalState *state);
+/* The same for the spare of this state.  A file that cannot be opened has no valid copy. */
+extern WalState wal_state_read_spare(FileOps *fs, const WalState *state);
 /*
  * Durably records state->body and `flushed`, up to which the WAL must already be synced.  Creates
  * the file if it is missing.  Returns 0 or -errno.  A retry is safe, because it rewrites the same

@@ -662,6 +662,9 @@ apply_member(Store *store, const EntryBody *body, ApplyResult *result)
 		result->status = RUSD_MEMBER_NOT_FOUND;
 	else if (status == RUSD_OK)
 		status = change_member(store, entry.action, exists ? &old : NULL, &change);
+	if (status == RUSD_OK && !change.is_witness &&
+		entry.action == (exists ? MEMBER_REMOVE : MEMBER_ADD))
+		status = peer_key_set_exempt(store, change.id, !exists);
 	store_member_free(&old);
 	store_member_free(&change);
 	return status;

@@ -64,7 +64,7 @@ def test_by_archive_simulator(build, name, rule):
 @pytest.mark.parametrize("name, mode, seed, ops", caught_by("seed"))
 def test_by_pinned_seed(build, name, mode, seed, ops):
     """The seed passes, and fails with the mutation.  A change of timing can end that: pin another seed then."""
-    arguments = [*mode_option(mode), "--seed", seed, "--ops", ops]
+    arguments = [*mode_option(mode), "--seed", seed, "--ops", ops, "--without=peer-key"]
     assert run(build + "/test/sim/simulator", *arguments).returncode == 0
     ended = run_mutant(build, name, "test/sim/simulator", *arguments)
     assert ended.returncode == 1 and "seed %s: VIOLATION" % seed in ended.stdout

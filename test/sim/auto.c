@@ -232,6 +232,8 @@ send_probe(World *world, Host *from, uint32_t to, const ReconcileAction *action)
 	probe->sender = from->member;
 	probe->incarnation = action != NULL ? from->member->shm->incarnation : 0;
 	probe->action = action != NULL ? *action : (ReconcileAction){0};
+	if (probe->action.request.removed_id != 0)
+		probe->check = peer_key_begin(from->member->shm, probe->action.request.removed_id);
 	probe->is_returning = false;
 	forward_probe(world, probe, false);
 	return true;
@@ -255,7 +257,8 @@ respond(World *world, SimProbe *probe)
 	}
 	if (member->state != MEMBER_UP || !probe_report_running(member->shm, &probe->report))
 		return false;
-	if (probe->action.is_call && probe_proves_removal(member->shm, &probe->action.request))
+	if (probe->action.is_call && probe_proves_removal(member->shm, &probe->action.request) &&
+		key_proves_request(probe->sender, &probe->check, member))
 	{
 		sim_tell(world, member, SIM_TOLD_OF_REMOVAL, 0, 0);
 		auto_refuse_removed(member);
@@ -414,6 +417,22 @@ check_quorum(World *world, const Member *leader, const EntryMember *change)
 					  voters);
 }
 
+/* The store has users, the peers have no credentials, and the operator has not opted out. */
+static bool
+is_protected(const World *world)
+{
+	return world->options.seed % 5 < 2 && !chaos_is_left_out(world, CHAOS_PEER_KEY);
+}
+
+static void
+check_data_is_lost(World *world, const Member *leader, const Member *member)
+{
+	if (host_of(member)->data == member ||
+		(host_of(member)->member == member && host_of(member)->state == HOST_WAITING))
+		sim_violation(world, leader, "a declared member stays",
+					  "it removes m%u, which has not lost its data", member->number + 1);
+}
+
 static void
 check_change(World *world, const Member *leader, const EntryMember *change)
 {
@@ -424,10 +443,13 @@ check_change(World *world, const Member *leader, const EntryMember *change)
 	if (change->action != MEMBER_REMOVE || !is_declared ||
 		change->judged_at != leader->history->model.configuration_index)
 		return;
-	if (host_of(member)->data == member ||
-		(host_of(member)->member == member && host_of(member)->state == HOST_WAITING))
-		sim_violation(world, leader, "a declared member stays",
-					  "it removes m%u, which has not lost its data", member->number + 1);
+	check_data_is_lost(world, leader, member);
+	/* An empty host may be anybody's. */
+	if (is_protected(world) && leader->control.ready &&
+		leader->history->model.members[member->number] == MODEL_VOTER)
+		sim_violation(world, leader, "no stranger is admitted",
+					  "an empty host replaces the voter m%u of a protected store",
+					  member->number + 1);
 	sim_tell(world, leader, SIM_REPLACES, member->id, 0);
 }
 
@@ -442,6 +464,28 @@ auto_fill_op(ClientOp *op, Bytes payload)
 	free((void *) (uintptr_t) payload.data);
 }
 
+/* The operator runs the command in the leader's message. */
+static bool
+follow_advice(const Member *leader, ClientOp *op)
+{
+	static const char command[] = "member remove ";
+	World *world = leader->world;
+	const Reconciler *reconciler = &host_of(leader)->reconciler;
+	const char *found = strstr(reconciler->problem, command);
+	EntryMember entry = {.action = MEMBER_REMOVE, .judged_at = reconciler->judged_at};
+
+	if (found == NULL || world->now < world->admin.change_at)
+		return false;
+	world->admin.change_at = world->now + 200 * SIM_MS;
+	entry.member_id = strtoull(found + strlen(command), NULL, 16);
+	Check(is_protected(world) && entry.member_id - SIM_FIRST_ID < world->member_count);
+	if (entry.judged_at == leader->history->model.configuration_index)
+		check_data_is_lost(world, leader, &world->members[entry.member_id - SIM_FIRST_ID]);
+	sim_tell(world, leader, SIM_REMOVAL_ADVISED, entry.member_id, 0);
+	auto_fill_op(op, member_entry_encode(&entry, "", NULL));
+	return true;
+}
+
 bool
 auto_choose(Member *member, Client *client, ClientOp *op)
 {
@@ -454,7 +498,8 @@ auto_choose(Member *member, Client *client, ClientOp *op)
 	if (host->reconciler_of != member->shm->incarnation)
 		host->reconciler = (Reconciler){.token = probe_digest(config.initial_cluster_token),
 										.is_candidate_id = is_any_id,
-										.is_own_url = is_any_url};
+										.is_own_url = is_any_url,
+										.replaces_none = is_protected(world)};
 	host->reconciler_of = member->shm->incarnation;
 	status = reconcile_step(&host->reconciler, &client->access, member_clock(member), &action);
 	if (status != RUSD_OK && status != RUSD_AGAIN)
@@ -462,7 +507,8 @@ auto_choose(Member *member, Client *client, ClientOp *op)
 	if (action.kind == RECONCILE_PROBE)
 		(void) send_probe(world, host, action.declared, &action);
 	if (action.kind != RECONCILE_PROPOSE)
-		return member->control.ready && scale_choose(member, client, op);
+		return member->control.ready &&
+			   (follow_advice(member, op) || scale_choose(member, client, op));
 	auto_fill_op(op, action.payload);
 	memcpy(&change, op->payload + sizeof(EntryHeader), sizeof(change));
 	sim_tell(world, member, SIM_RECONCILES, change.member_id, 0);

@@ -48,6 +48,7 @@ typedef struct SimProbe
 	Member *sender;
 	uint64_t incarnation; /* of a leader; 0 for a candidate */
 	ReconcileAction action;
+	PeerKeyCheck check; /* of a leader */
 	bool is_returning;
 	bool has_report;
 	ProbeReport report;

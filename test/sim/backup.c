@@ -113,6 +113,7 @@ backup_restore(Member *member)
 	member->volume.has_begun = true;
 	/* A second restore of the same backup amounts to a rollback. */
 	member->volume.is_behind = backup->restored_on >> member->number & 1;
+	member->volume.may_lack_key = member->volume.is_behind;
 	backup->restored_on |= 1u << member->number;
 	sim_tell(world, member, SIM_RESTORED, backup->index, member->history->number);
 }

@@ -37,6 +37,7 @@ static const struct
 	[CHAOS_DOUBLING] = {"doubling", 4},
 	[CHAOS_CHANGES] = {"changes", 0},
 	[CHAOS_LOG_REMOVAL] = {"log-removal", 0},
+	[CHAOS_PEER_KEY] = {"peer-key", 0},
 	[CHAOS_CORRUPTION] = {"corruption", 0},
 	[CHAOS_BLACKOUT] = {"blackout", 0},
 	[CHAOS_VOLUME_LOSS] = {"volume-loss", 0},
@@ -264,6 +265,10 @@ chaos_begin(World *world, uint32_t number)
 	PlannedFault *fault = &world->faults[number];
 	Member *member;
 
+	/* A fault that was moved has two events. */
+	if (fault->has_begun)
+		return;
+	fault->has_begun = fault->is_early;
 	if (world->healed || (world->options.is_auto && scale_strike(world, fault)))
 		return;
 	member = &world->members[fault->member];

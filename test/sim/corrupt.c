@@ -21,6 +21,7 @@ typedef struct Target
 	uint64_t used; /* bytes of the file */
 	uint64_t offset;
 	uint64_t length; /* of a block */
+	bool is_lost;
 } Target;
 
 /* ---- where ---- */
@@ -44,9 +45,12 @@ find_file(const SimDisk *disk, const char *prefix, uint64_t first)
 	return NULL;
 }
 
-/* Most bytes of a data directory are unused, so this prefers batches and the data file. */
+/*
+ * Most bytes of a data directory are unused, so this prefers batches and the data file.  `aim` is the
+ * prefix of a file that is to be lost, or NULL.
+ */
 static bool
-choose_target(Member *member, SimRandom *random, Target *target)
+choose_target(Member *member, SimRandom *random, const char *aim, Target *target)
 {
 	static const char *const prefixes[] = {"",     "",     "data",       "data",
 										   "data", "data", CONTROL_FILE, WAL_STATE_NAME};
@@ -67,7 +71,7 @@ choose_target(Member *member, SimRandom *random, Target *target)
 		snprintf(prefix, sizeof(prefix), WAL_FOLDER "/%016" PRIx64, position / SIM_SEGMENT_BYTES);
 		offset = position % SIM_SEGMENT_BYTES + offset % 64;
 	}
-	name = find_file(member->disk, prefix, sim_below(random, 1024));
+	name = find_file(member->disk, aim != NULL ? aim : prefix, sim_below(random, 1024));
 	if (name == NULL)
 		return false;
 	snprintf(target->name, sizeof(target->name), "%s", name);
@@ -75,6 +79,7 @@ choose_target(Member *member, SimRandom *random, Target *target)
 	target->used = Max(sim_inode_used(target->inode), 1);
 	target->offset = offset % target->used;
 	target->length = block;
+	target->is_lost = aim != NULL;
 	return true;
 }
 
@@ -116,7 +121,7 @@ static SimEventKind
 corrupt_target(SimDisk *disk, SimDisk *earlier, Target *target, SimRandom *random)
 {
 	SimInode *inode = target->inode;
-	uint64_t drawn = sim_below(random, 100);
+	uint64_t drawn = target->is_lost ? 99 : sim_below(random, 100);
 
 	if (drawn < 40)
 	{
@@ -160,20 +165,52 @@ note_wal_state(SimVolume *volume, bool is_stale, bool is_whole)
 	volume->has_corrupt_wal_state = true;
 }
 
+/* Returns which file it is. */
+static SimEventKind
+note_target(SimVolume *volume, const Target *target, SimEventKind how)
+{
+	SimEventKind what = SIM_OTHER_CORRUPTED;
+
+	volume->is_corrupt = true;
+	volume->may_lack_data |= how == SIM_FILE_LOST || how == SIM_FILE_TRUNCATED ||
+							 strcmp(target->name, CONTROL_FILE) == 0;
+	if (strcmp(target->name, WAL_STATE_NAME) == 0)
+	{
+		note_wal_state(volume, how == SIM_BLOCK_STALE, target->length > BLOCK_BYTES);
+		volume->stored_index = 0;
+		what = SIM_WAL_STATE_CORRUPTED;
+	}
+	else if (strcmp(target->name, WAL_KEY_NAME) == 0)
+		volume->has_corrupt_spare_key = true;
+	else if (has_prefix(target->name, WAL_FOLDER "/"))
+	{
+		volume->has_corrupt_wal = true;
+		what = SIM_WAL_CORRUPTED;
+	}
+	else if (has_prefix(target->name, "data"))
+		what = SIM_DATA_CORRUPTED;
+	else if (strcmp(target->name, CONTROL_FILE) == 0)
+		what = SIM_CONTROL_CORRUPTED;
+	volume->may_lack_key |= volume->has_corrupt_wal_state && volume->has_corrupt_spare_key;
+	return what;
+}
+
 void
 corrupt_member(Member *member, const PlannedFault *fault)
 {
 	World *world = member->world;
 	SimRandom random = {fault->argument};
+	/* Half of the faults that aim at the peer key leave only one of its three copies. */
+	const char *aims[] = {fault->argument % 8 == 0 ? WAL_KEY_NAME : WAL_STATE_NAME, "data"};
+	uint32_t hits = fault->is_early && fault->argument % 2 == 0 ? 0 : lengthof(aims);
 	Target target;
 
 	/* The volume that the fault was meant for has been replaced. */
 	if (fault->copies[member->number].volume_number != member->volume_number)
 		return;
-	while (choose_target(member, &random, &target))
+	while (choose_target(member, &random, hits < lengthof(aims) ? aims[hits] : NULL, &target))
 	{
-		SimEventKind what = SIM_OTHER_CORRUPTED;
-		SimEventKind how;
+		SimEventKind what, how;
 
 		/* Its old contents could bring back entries that the checkers have given up as lost. */
 		if (world->options.is_repairs && member->volume.has_forgotten &&
@@ -181,29 +218,13 @@ corrupt_member(Member *member, const PlannedFault *fault)
 			return;
 		repair_note_corruption(member);
 		how = corrupt_target(member->disk, fault->copies[member->number].disk, &target, &random);
-		member->volume.may_lack_data |= how == SIM_FILE_LOST || how == SIM_FILE_TRUNCATED ||
-										strcmp(target.name, CONTROL_FILE) == 0;
-		if (strcmp(target.name, WAL_STATE_NAME) == 0)
-		{
-			note_wal_state(&member->volume, how == SIM_BLOCK_STALE, target.length > BLOCK_BYTES);
-			what = SIM_WAL_STATE_CORRUPTED;
-		}
-		else if (has_prefix(target.name, WAL_FOLDER "/"))
-		{
-			member->volume.has_corrupt_wal = true;
-			what = SIM_WAL_CORRUPTED;
-		}
-		else if (has_prefix(target.name, "data"))
-			what = SIM_DATA_CORRUPTED;
-		else if (strcmp(target.name, CONTROL_FILE) == 0)
-			what = SIM_CONTROL_CORRUPTED;
-		member->volume.is_corrupt = true;
+		what = note_target(&member->volume, &target, how);
 		sim_tell(world, member,
 				 member->state == MEMBER_UP ? SIM_CORRUPTED_RUNNING : SIM_CORRUPTED_STOPPED, 0, 0);
 		sim_tell(world, member, what, 0, 0);
 		sim_note(world, member, target.name);
 		sim_tell(world, member, how, target.offset, target.length);
-		if (sim_percent(&random, 70))
+		if (++hits >= lengthof(aims) && (target.is_lost || sim_percent(&random, 70)))
 			break;
 	}
 }

@@ -99,6 +99,7 @@ copy_volume(const Member *member, VolumeCopy *copy)
 	copy->disk = sim_disk_copy(member->disk, sim_random(&member->world->chaos));
 	sim_disk_power_cut(copy->disk);
 	copy->volume = member->volume;
+	copy->volume.may_lack_key |= !key_is_recorded(member);
 	copy->volume_number = member->volume_number;
 	copy->history = member->history;
 	copy_log(&copy->log, &member->log);
@@ -123,7 +124,7 @@ lose_volume(Member *member)
 
 	member_replace_volume(member, sim_disk_create(sim_random(&world->chaos)), world->histories[0]);
 	sim_tell(world, member, SIM_VOLUME_LOST, 0, 0);
-	member->volume.is_behind = true;
+	member->volume.is_behind = member->volume.may_lack_key = true;
 }
 
 void
@@ -251,7 +252,7 @@ disaster_prepare(World *world, PlannedFault *fault)
 	uint32_t victims;
 	bool needs_copies = fault->class == CHAOS_CORRUPTION || fault->class == CHAOS_ROLLBACK;
 
-	if (world->options.is_repairs)
+	if (world->options.is_repairs && !fault->is_early)
 		fault->member = choose_victim(world, fault->member);
 	victims = victims_of(world, fault);
 	if (fault->class == CHAOS_UNMOUNT ||

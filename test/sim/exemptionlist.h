@@ -50,6 +50,8 @@ EXEMPTION(corrupt_before_election, "a store is corrupt before the first election
 		  [IN_DISASTERS] = 3, [IN_REPAIRS] = 5, [IN_LIVENESS] = 0.2)
 EXEMPTION(lagging_replaced, "the operator replaces a member that has lost data and lags",
 		  [IN_DISASTERS] = 7, [IN_REPAIRS] = 1, [IN_LIVENESS] = 0.2)
+EXEMPTION(key_lost, "the operator replaces a member that was reverted to before the peer key, or has lost its copies",
+		  [IN_DISASTERS] = 35, [IN_REPAIRS] = 1, [IN_LIVENESS] = 0.2)
 EXEMPTION(quorum_lost, "lost members or vote floors leave no majority, so the operator recovers",
 		  [IN_DISASTERS] = 100, [IN_REPAIRS] = 95, [IN_AUTO] = 300, [IN_LIVENESS] = 0.2)
 EXEMPTION(list_lost, "forcing has lost the declared list",

@@ -2,9 +2,10 @@
  * hello.c
  *	  Which members accept links from each other.
  *
- * The decisions are the server's (history/identity.h and peer_standing()); this file calls them in
- * the order of peer/accept.c.  A link leads one way, and lasts until either member restarts.  Runs
- * without disasters accept all links, so that removed members keep disturbing the cluster.
+ * The decisions are the server's (history/identity.h, peer_standing() and the peer key); this file
+ * calls them in the order of peer/accept.c.  A link leads one way, and lasts until either member
+ * restarts.  Runs without disasters check only the key, so that removed members keep disturbing the
+ * cluster.
  *
  * test/sim/hello.c
  */
@@ -67,6 +68,18 @@ hello_check(const Member *from, const Member *to)
 }
 
 static bool
+open_link(Member *from, Member *to, SimHello *link)
+{
+	if (!key_opens_link(from, to))
+		return false;
+	link->from_incarnation = from->shm->incarnation;
+	link->to_incarnation = to->shm->incarnation;
+	link->is_settled = false;
+	member_takes_part(from);
+	return true;
+}
+
+static bool
 shake_hands(Member *from, Member *to, SimHello *link)
 {
 	World *world = from->world;
@@ -96,17 +109,11 @@ shake_hands(Member *from, Member *to, SimHello *link)
 						   (!own.is_member || shm_store_is_missing(from->shm))))
 			sim_violation(world, from, "no false alarm", "m%u says that it has lost its data",
 						  to->number + 1);
-		from->must_exit = true;
+		from->must_exit |= key_proves(from, to, PROOF_REFUSAL);
 	}
-	if (code == PEER_CODE_REMOVED && world->options.is_auto)
+	if (code == PEER_CODE_REMOVED && world->options.is_auto && key_proves(from, to, PROOF_REFUSAL))
 		auto_refuse_removed(from);
-	if (code != 0)
-		return false;
-	link->from_incarnation = from->shm->incarnation;
-	link->to_incarnation = to->shm->incarnation;
-	link->is_settled = false;
-	member_takes_part(from);
-	return true;
+	return code == 0 && open_link(from, to, link);
 }
 
 static bool
@@ -126,7 +133,10 @@ hello_connects(Member *from, Member *to)
 	SimHello *link = &to->hellos[from->number];
 
 	if (!world->options.disasters)
-		return true;
+		return from->state != MEMBER_UP || to->state != MEMBER_UP ||
+			   (link->from_incarnation == from->shm->incarnation &&
+				link->to_incarnation == to->shm->incarnation) ||
+			   open_link(from, to, link);
 	if (from->state != MEMBER_UP || to->state != MEMBER_UP ||
 		world->links[from->number][to->number].blocked > 0 ||
 		(world->now < world->split_until &&

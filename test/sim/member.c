@@ -419,6 +419,7 @@ make_parts(Member *member)
 		.quota = quota_of(member),
 		.history_ns = SIM_SECOND,
 		.repairs_data = true,
+		.uses_peer_key = !chaos_is_left_out(member->world, CHAOS_PEER_KEY),
 		.request_max = consensus_request_max(&shm->layout),
 		.publication = {publication, member_encode(MEMBER_PUBLISH, member->number, 0, 0,
 												   publication, sizeof(publication))}};
@@ -524,7 +525,7 @@ member_start(Member *member)
 	}
 	member->state = MEMBER_UP;
 	member->stopping = 0;
-	member->io_end = 0;
+	member->io_end = member->audit_at = 0;
 	member->control = (ControlState){.term = member->shm->recovered->hard_state.term};
 	member->control_before = member->control;
 	member->seen_applied = atomic_load(&member->shm->positions->applied_index);
@@ -700,6 +701,13 @@ run_walwriter(Member *member)
 	wait_for_syncs(member, member->disk->syncs - Min(syncs, member->disk->syncs));
 	if (status == RUSD_AGAIN && !member->disk->is_cut)
 		corrupt_note_flush(member);
+	if (status == RUSD_AGAIN && !member->disk->is_cut && member->disk->room == UINT64_MAX &&
+		(member->volume.stored_history != member->history ||
+		 member->volume.stored_index < member->seen_applied))
+	{
+		member->volume.stored_history = member->history;
+		member->volume.stored_index = member->seen_applied;
+	}
 	if (status == RUSD_OK || appended > atomic_load(&positions->flushed))
 		world_wake(member, PROC_WALWRITER,
 				   member->world->now + 10 * SIM_US + sync_time(member) / 8);

@@ -22,6 +22,7 @@ static void
 reset_members(Model *model, uint32_t voters)
 {
 	memset(model->full, 0, sizeof(model->full));
+	model->key = (ModelKey){0};
 	for (uint32_t i = 0; i < lengthof(model->members); i++)
 		model->members[i] = i < voters ? MODEL_VOTER : MODEL_NO_MEMBER;
 }
@@ -48,6 +49,7 @@ model_restore(Model *model, uint32_t voters, bool skips)
 		model->skip_above = model->revision;
 	reset_members(model, voters);
 	model->configuration_index = voters;
+	model->key.is_allowed = true;
 	for (uint32_t i = 0; i < SIM_LEASES; i++)
 		model->leases[i].is_restored = true;
 }
@@ -315,6 +317,7 @@ change_members(History *history, Committed *entry, uint64_t index, const uint8_t
 	}
 	model->configuration_index = index;
 	model->members[number] = becomes;
+	key_model_change(history, number, change.action, index);
 	if (change.action == MEMBER_DECLARE)
 		model->declared_size = count_declared(&change, body);
 	if (becomes == MODEL_REMOVED)
@@ -444,6 +447,14 @@ skip(History *history, const EntrySkip *entry)
 	tell(history, SIM_SKIPPED, (uint64_t) from, (uint64_t) model->revision);
 }
 
+static void
+raise_level(History *history, uint32_t level)
+{
+	if (history->model.compacted > 0)
+		tell(history, SIM_CHANGED_OVER, level, (uint64_t) history->model.revision);
+	key_model_level(history, level);
+}
+
 void
 model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *payload,
 			uint32_t length)
@@ -475,9 +486,10 @@ model_apply(History *history, Committed *entry, uint64_t index, const uint8_t *p
 		else
 			model->compacted = compact.revision;
 	}
-	else if (entry->kind == ENTRY_LEVEL && model->compacted > 0)
-		tell(history, SIM_CHANGED_OVER, ((const EntryLevel *) (const void *) body)->level,
-			 (uint64_t) model->revision);
+	else if (entry->kind == ENTRY_LEVEL)
+		raise_level(history, ((const EntryLevel *) (const void *) body)->level);
+	else if (entry->kind == ENTRY_PEER_KEY)
+		key_model_apply(history, (const EntryPeerKey *) (const void *) body, index);
 	else if (entry->kind == ENTRY_MEMBER)
 		change_members(history, entry, index, body);
 	else if (entry->kind == ENTRY_HISTORY &&

@@ -9,7 +9,8 @@ $(BUILD)/test/sim/test_wal_crash: $(BUILD)/test/sim/test_wal_crash.o $(BUILD)/te
 # ---- whole clusters: doc/internals/simulator.md ----
 SIMULATOR_OBJS := $(addprefix $(BUILD)/test/sim/,simulator.o world.o member.o observe.o client.o workload.o chaos.o model.o \
 	logcheck.o history.o said.o network.o transfer.o trace.o simdisk.o \
-	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o liveness.o stream.o watchers.o exemption.o)
+	disaster.o corrupt.o backup.o hello.o share.o operator.o repair.o auto.o scale.o liveness.o stream.o watchers.o exemption.o \
+	keycheck.o stranger.o)
 
 $(BUILD)/test/sim/simulator: $(SIMULATOR_OBJS) $(BUILD)/librusd.a
 	$(CC) $(UNIT_LINKER) $(SANITIZE) $(LDFLAGS) -o $@ $^ $(SERVER_LIBS)

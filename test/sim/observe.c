@@ -159,4 +159,5 @@ observe(Member *member, uint32_t actor)
 	}
 	if (actor == PROC_WALWRITER || actor == PROC_CHECKPOINTER)
 		look_at_disk(member);
+	key_observe(member);
 }

@@ -3,9 +3,9 @@
  *	  An operator who repairs the cluster after the disasters of a run.
  *
  * The operator keeps one history, and replaces the members that refuse to run, cannot repair their
- * store, or belong to another history.  Without a quorum it forces a new cluster, and without any
- * member it restores the backup.  It does nothing about a cluster that merely fails to make progress:
- * that is a violation of liveness.
+ * store, have lost the peer key, or belong to another history.  Without a quorum it forces a new
+ * cluster, and without any member it restores the backup.  It does nothing about a cluster that merely
+ * fails to make progress: that is a violation of liveness.
  *
  * test/sim/operator.c
  */
@@ -105,6 +105,8 @@ retire_unfit(World *world)
 			(conditions.is_raised[CONDITION_REPAIR_NO_SOURCE] &&
 			 exempt_if(EXEMPT_no_repair_source, !repair_has_source(member))))
 			retire(member, SIM_RETIRED_CORRUPT);
+		else if (exempt_if(EXEMPT_key_lost, key_is_lost(member)))
+			retire(member, SIM_RETIRED_KEYLESS);
 		else if (member->history != world->history &&
 				 (!model_has_member(world->history, i) ||
 				  !history_agrees(member->history, world->history, member->log.committed_index)))

@@ -19,6 +19,7 @@
  *	  history.c		committed entries, and the forks that disasters cause
  *	  disaster.c	faults beyond Raft, with corrupt.c, backup.c, hello.c, share.c and operator.c
  *	  repair.c		checks of vote floors and of repaired files
+ *	  keycheck.c	the peer key between members; stranger.c a node without it
  *	  auto.c		hosts under automatic membership; scale.c what happens to them
  *	  trace.c		telling, counting, hashing
  *	  simulator.c	seeds, processes, cutting down
@@ -35,6 +36,7 @@
 #include "base/ipc/slot.h"
 #include "bootstrap/startup/startup.h"
 #include "exemption.h"
+#include "network/peerkey/peerkey.h"
 #include "replication/consensus/consensus.h"
 #include "replication/consensus/peers.h"
 #include "replication/history/identity.h"
@@ -54,7 +56,8 @@
 #define SIM_FIRST_ID 0x1000
 /* The witness has the id and the number behind those of all members. */
 #define SIM_WITNESS SIM_MEMBERS
-#define SIM_CLIENTS 3 /* of each member */
+#define SIM_INVENTED (SIM_WITNESS + 1) /* the number of an id that no member ever has */
+#define SIM_CLIENTS 3                  /* of each member */
 /* Entries in one message, a single one excepted. */
 #define SIM_MESSAGE_BYTES (8 * 1024)
 #define SIM_OPS 4 /* that one client has under way */
@@ -251,6 +254,17 @@ typedef struct ModelLease
 	bool ran_out;         /* nobody wanted its end */
 } ModelLease;
 
+/* The peer key.  The numbers are indexes of entries, and 0 if there is none. */
+typedef struct ModelKey
+{
+	bool is_allowed; /* by the feature level */
+	uint64_t index;
+	uint8_t secret[PEER_KEY_BYTES];
+	uint64_t added_at[SIM_MEMBERS + 1];
+	uint64_t exempt_until[SIM_MEMBERS + 1]; /* UINT64_MAX: the member is still exempt */
+	bool has_recorded[SIM_MEMBERS + 1];
+} ModelKey;
+
 typedef struct Model
 {
 	struct
@@ -269,6 +283,7 @@ typedef struct Model
 	uint8_t members[SIM_MEMBERS + 1]; /* ModelMember; the last one is the witness */
 	ModelLease leases[SIM_LEASES];
 	EntryFull full[SIM_MEMBERS + 1]; /* what each member has said last */
+	ModelKey key;
 } Model;
 
 typedef enum ModelMember
@@ -617,6 +632,13 @@ typedef struct SimVolume
 	uint64_t kept_index;      /* the commit index that it fell back to */
 	uint64_t forced_from;     /* --force-new-cluster may have written from this WAL position on */
 	History *fetched_history; /* of the last Raft snapshot that was fetched */
+	bool has_corrupt_spare_key;
+	bool may_lack_key;  /* it is from before the member recorded the key, or has lost both copies */
+	bool is_told_to_go; /* a member that relies on its record of the key has refused a link */
+	const History *recorded_in;
+	/* The WAL writer has run with this entry applied, so wal/state has its exemptions. */
+	const History *stored_history;
+	uint64_t stored_index;
 } SimVolume;
 
 typedef struct VolumeCopy
@@ -749,6 +771,33 @@ extern void operator_note_change(History *history, uint32_t number, MemberAction
 /* Reserves the number of a new member; SIM_MEMBERS if none is left. */
 extern uint32_t operator_free_number(const History *history);
 
+/* ---- the peer key: keycheck.c, stranger.c ------------------------------------------------------ */
+#define KEY_LEVEL 22
+
+/* In such a run the peers seem to run the previous release at first, and faults aim at the key. */
+extern bool key_run_upgrades(const World *world);
+/* The model executes an entry. */
+extern void key_model_level(History *history, uint32_t level);
+extern void key_model_change(History *history, uint32_t number, MemberAction action,
+							 uint64_t index);
+extern void key_model_apply(History *history, const EntryPeerKey *entry, uint64_t index);
+extern bool key_is_recorded(const Member *member);
+/* For all that the member must know, may a node with this number lack the key? */
+extern bool key_is_open(const Member *member, uint32_t number);
+/* An exchange that `from` begins, up to the proof with this purpose.  Checks a failure. */
+extern bool key_proves(const Member *from, const Member *to, ProofPurpose purpose);
+/* The request was sent with this check, and has arrived. */
+extern bool key_proves_request(const Member *from, const PeerKeyCheck *sent, const Member *to);
+extern bool key_opens_link(Member *from, Member *to);
+/* Does the advice to replace this member apply? */
+extern bool key_is_lost(const Member *member);
+/* After each step of the member. */
+extern void key_observe(Member *member);
+/* Have all members recorded the key?  Otherwise sets world->lacking. */
+extern bool key_is_distributed(World *world);
+/* A stranger tries one route of the member's peer port, or answers one of its requests. */
+extern void stranger_meets(const Member *member, uint32_t number);
+
 /* ---- members: member.c ------------------------------------------------------------------------ */
 typedef struct SimActor
 {
@@ -823,6 +872,9 @@ struct Member
 	uint64_t seen_durable;
 	uint64_t seen_segments;
 	uint64_t seen_ready_end;
+	uint64_t audit_at; /* of its proofs; 0 after a start */
+	uint64_t audited_index;
+	uint64_t audited_key;
 	/* when it starts again after its end; 0: after a random while */
 	uint64_t down_ns;
 };
@@ -920,6 +972,7 @@ typedef enum FaultClass
 	/* not faults, but what can be left out as they can */
 	CHAOS_CHANGES,
 	CHAOS_LOG_REMOVAL,
+	CHAOS_PEER_KEY,
 	/* disasters */
 	CHAOS_CORRUPTION,
 	CHAOS_BLACKOUT,
@@ -938,6 +991,8 @@ struct PlannedFault
 	uint64_t length;
 	uint32_t member;
 	uint64_t argument;
+	bool is_early; /* keycheck.c has moved it */
+	bool has_begun;
 	VolumeCopy copies[SIM_MEMBERS];
 };
 
@@ -1000,7 +1055,7 @@ struct World
 {
 	SimOptions options;
 	/* Apart, so that leaving out faults or operations changes as little as can be. */
-	SimRandom schedule, work, chaos, wire;
+	SimRandom schedule, work, chaos, wire, keys;
 	uint64_t now;
 	uint64_t sequence;
 	WorldEvent *events; /* a heap */
@@ -1026,6 +1081,7 @@ struct World
 	uint32_t wire_capacity;
 	PlannedFault faults[SIM_FAULTS];
 	uint32_t fault_count;
+	uint32_t early_faults;
 	Member *in_turn; /* whose raft is in the middle of a turn, while time goes on */
 	bool healed;
 	uint64_t heal_at;

@@ -443,7 +443,7 @@ workload_is_settled(World *world)
 				 world->ops_begun);
 		return false;
 	}
-	if (!workload_has_progress(world))
+	if (!workload_has_progress(world) || !key_is_distributed(world))
 		return false;
 	if (model_draw_lease(world->history) != 0)
 	{

@@ -371,6 +371,8 @@ begin(World *world, const SimOptions *options)
 	}
 	world->cluster_id = sim_random(&seeds) | 1;
 	network_add_witness(world, sim_random(&seeds));
+	world->keys.state = sim_random(&seeds);
+	world->early_faults = 0;
 	world->backup = (SimBackup){0};
 	world->admin = (SimOperator){0};
 	world->split_until = 0;

@@ -33,7 +33,7 @@ from world import ARCHIVE_TIMEOUT_S, EXIT_USAGE, TARGET_FLAGS, Follower, Mark, W
 
 FLOOD_WRITES, FLOOD_BYTES = 16, 200000      # enough to recycle the retained WAL
 # Steps that are allowed while a server of the older version runs, whose faults are known.
-SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot")
+SAFE_WITH_OLD = ("write", "stop", "crash", "start", "flood", "snapshot", "start-old")
 MACHINE_ARGUMENTS = {"declare": 0, "move": 2, "copy-token": 2, "update": 2}      # how many words name a machine, if not one
 SHORT_INTERVAL_S, SHORT_KEEP = 4, 3         # a backup schedule that a run outlasts
 CLOCK_OFFSETS_S = {"ahead": 3 * 86400, "behind": -3 * 86400}
@@ -233,7 +233,7 @@ class Operator:
         chooser = random.Random(self.world.next_number())
         for machine in self.world.serving()[:1]:
             if all(machine.put(b"bulk", chooser.randbytes(FLOOD_BYTES)) for _ in range(FLOOD_WRITES)) and not machine.is_etcd:
-                self.world.watch(lambda: len(os.listdir(os.path.join(machine.stored, "wal"))) <= 6, 3)
+                self.world.watch(lambda: len(os.listdir(os.path.join(machine.stored, "wal"))) <= 7, 3)
 
     # ---- volumes ----
 
@@ -381,6 +381,10 @@ class Operator:
             self._paste_online(printed.filled(MEMBER_ID=member))
         elif member:
             self._ask_cluster("member", "remove", member)
+
+    def remove_as_printed(self, printed: Printed) -> bool:
+        done = self._paste_online(printed)
+        return done is not None and done.returncode == 0
 
     def update(self, machine: Machine, target: Machine) -> None:
         if member := self._member_id(machine):

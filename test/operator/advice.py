@@ -17,6 +17,7 @@ from printed import Printed, commands_in, prose_of
 from world import World
 
 Remedy = Callable[[Operator, Machine, str], object]
+UNVETTED = "nothing proves that the machine"
 
 
 def printed_in(world: World, speaker: Machine, message: str, words: str) -> list[Printed]:
@@ -91,6 +92,14 @@ def replace(operator: Operator, machine: Machine, message: str) -> None:
         operator.remove(machine, remove)
         operator.add(machine, "voter", add)
     operator.start(machine)
+
+
+def remove_as_printed(operator: Operator, machine: Machine, message: str) -> bool:
+    """The leader then adds the empty machine by itself."""
+    printed = commands_in(message, "member remove")
+    if not printed:
+        raise Violation("bad-advice", "%s does not print how to admit an empty machine: %s" % (machine.name, message))
+    return operator.remove_as_printed(printed[0])
 
 
 def force(operator: Operator, machine: Machine, message: str) -> None:
@@ -218,6 +227,7 @@ TABLE: list[tuple[str, Remedy]] = [
     (r"empty their data directories", start_over),
     (r"rusdctl set-aside", set_aside),
     (r"replace this member(?! in etcd)|remove (this|the) member and add it again|remove and re-add|permanently removed", replace),
+    (UNVETTED, remove_as_printed),
     (r"rusdctl force-new-cluster on|run `?rusdctl force-new-cluster", force),
     (r"remove --force-new-cluster|--force-new-cluster is still set", unflag),
     (r"run `?rusdctl bootstrap", bootstrap),

@@ -24,10 +24,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import advice
 import archives
 import invariants
+import keysteps
 import progress
 import readers
 import rewinds
-from actions import Operator
 from invariants import Violation
 from plan import Plan, generate, is_archive_seed
 from shrink import shrink
@@ -62,7 +62,7 @@ def plan_for(seed: int, options: Options) -> Plan:
 
 
 def perform(world: World, plan: Plan, done: list[str]) -> None:
-    operator = Operator(world)
+    operator = keysteps.KeyOperator(world)
     operator.boot()
     for step in plan.steps:
         done.append(step)
@@ -81,6 +81,7 @@ def perform(world: World, plan: Plan, done: list[str]) -> None:
         else:
             operator.perform(step)
     invariants.check_survival(world, "although the operator has not deleted it")
+    keysteps.check_logs(world)
     archives.check_no_repair(world)
     for archive in world.restorable:
         archives.check_retention(world, archive)

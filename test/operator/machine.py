@@ -21,7 +21,8 @@ PASSWORD = "secret"
 STORAGE = "it's $storage"      # a printed command must quote it
 REQUEST_TIMEOUT = 3.0
 RECOVERED = "recovered the WAL"
-STARTED = RECOVERED + "|waiting to start"       # a member without a leader does not respond
+# A member without a leader does not respond.  A leader's hash check quotes the response of one that waits.
+STARTED = RECOVERED + r'|waiting to start(?!\\")'
 
 Keyspace = dict[bytes, tuple[bytes, int, int, int]]     # value, mod_revision, create_revision and version
 
@@ -77,6 +78,8 @@ class Machine(Node):
         self.is_stopping = False
         self.volume = Volume()
         self.unmounted: list[tuple[str, Volume]] = []
+        self.early_copy: tuple[str, Volume] | None = None       # from before the peer key
+        self.reverted_until = 0                     # the length of the server log when that copy last ran
         self.running_settings: dict[str, Any] = {}
         self.launched_at = 0.0
         self.launched_after = 0                     # the number of the last write before that
@@ -141,7 +144,7 @@ class Machine(Node):
     @property
     def is_reachable(self) -> bool:
         """Whether its peers can count on a response."""
-        return self.is_running and not self.is_stopping and self.certificate == "good"
+        return self.is_running and not self.is_stopping and self.certificate == "good" and "listen-peer-urls" not in self.running_settings
 
     def has_store(self) -> bool:
         """Whether its last start found or created one."""

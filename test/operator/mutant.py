@@ -270,6 +270,25 @@ class Mutant:
             content[at:at + 8] = (2).to_bytes(8, "big")
         self.restore_then_rewrite(edit)
 
+    def any_machine_is_trusted(self) -> None:
+        if self.is_server:
+            self.argv.append("--peer-client-cert-auth=false")
+
+    def opt_out_ignored(self) -> None:
+        self.drop("--peer-client-cert-auth")
+
+    def removal_does_nothing(self) -> None:
+        if "remove" in self.argv:
+            sys.exit(0)
+
+    def spare_key_ignored(self) -> None:
+        if self.is_server:
+            (self.member / "wal/key").unlink(missing_ok=True)
+
+    def stranger_stops_member(self) -> None:
+        if self.is_server and self.member.parent.name == "stranger" and "--name=stranger" not in self.argv:
+            os.kill(int(next(self.member.parents[2].glob("*/m1/postmaster.pid")).read_text().split()[0]), signal.SIGQUIT)
+
     def child_crashes(self) -> None:
         if "snapshot" in self.argv:
             server = (Path(self.argv[-1]).parent.parent / "m1/postmaster.pid").read_text().split()[0]

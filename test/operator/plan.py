@@ -17,6 +17,8 @@ PASSWORD_SOURCES = ["variable", "file-variable", "flag", "config"]
 BAD_CERTIFICATES = ["other-ca", "expired", "other-host", "truncated"]
 STEPS = 36                      # no procedure begins after this many steps
 ARCHIVE_PROCEDURES = 3          # of an archive seed, whose steps take longer
+KEY_ROUNDS = 2                  # of a seed on the peer key, each with two procedures at once
+STRANGERS = ["empty", "restored", "forced", "invented"]
 LIFECYCLE_RULES = ["all", "backups", "parts", "oldest", "one-part"]
 DAMAGES = ["emptied", "truncated", "header", "body"]
 READER_GROUPS = 4               # of the options that the guide does not use
@@ -291,6 +293,74 @@ class Procedures:
         return [*each("key", names, "wrong"), *self.chooser.choice([list, self.full_restart, self.lose_everything])(), "audit", *each("key", names, "right")]
 
 
+class KeyProcedures(Procedures):
+    """Each situation in which an honest member could lack a proof of the peer key, and strangers."""
+
+    def admit(self) -> list[str]:
+        return ["admit"] * (self.is_auto and "password" in self.setup and not {"tls", "trusted-network"} & self.setup.keys())
+
+    def replace(self, name: str) -> list[str]:
+        return ["wipe " + name, *self.rejoin([name]), *self.admit(), "write"]
+
+    def new_member(self) -> list[str]:
+        return self.replace(self.one())
+
+    def miss_all_changes(self) -> list[str]:
+        """A fourth member keeps the quorum while the other two get new IDs."""
+        members, (absent, *rest) = self.members, self.shuffled()
+        return ["stop " + absent, *self.resize_to(MACHINES), "write", *(step for name in rest for step in self.replace(name)), "start " + absent, "write",
+                "reunite", *self.resize_to(members)]
+
+    def repair(self) -> list[str]:
+        name = self.one()
+        return ["lose-files %s %s" % (name, self.chooser.choice(["wal", "data", "state,data", "state,data", "key,data", "key,wal"])), "start " + name]
+
+    def one_way_firewall(self) -> list[str]:
+        name = self.one()
+        return ["stop " + name, "start-one-way " + name, "write", "reunite", "stop " + name, "start " + name]
+
+    def with_standby(self) -> list[str]:
+        return ["follow", "write", "compare"]
+
+    def meet_stranger(self) -> list[str]:
+        name = self.one()
+        return ["stranger %s %s" % (name, self.chooser.choice(STRANGERS)), "start " + name]
+
+    def introduce_key(self) -> list[str]:
+        """An upgrade, perhaps rolled back on one member.  One may miss the key, and one be reverted to before it."""
+        returned, absent, reverted = self.one(), self.one(), self.one()
+        steps = [step for name in self.shuffled() for step in ("stop " + name, "start " + name, "write")]
+        steps += self.maybe(["stop " + returned, "start-old " + returned, "write", "stop " + returned, "start " + returned])
+        steps += ["stop " + reverted, "copy-before-key " + reverted, "start " + reverted, "write"]
+        missed = ["miss-upgrade " + absent, *self.chooser.choice([list, self.repair, self.force_running])(), "write", "start " + absent]
+        return steps + self.maybe(missed) + ["finish-upgrade", "write", "reunite", *self.maybe(["revert-before-key " + reverted, *self.admit(), "write"])]
+
+
+def generate_for_key(chooser: random.Random, has_old: bool) -> Plan:
+    setup = {"members": "3", "state": chooser.choice(["auto", "auto", "new"]), "hash-check": "yes"}
+    for option, value, chance, applies in (("password", "flag", 0.6, True), ("from", "old", 0.4, has_old), ("standby", "yes", 0.15, True),
+                                           ("witness", "yes", 0.15, True), ("trusted-network", "yes", 0.3, True)):
+        if chooser.random() < chance and applies:
+            setup[option] = value
+    if "from" in setup:
+        setup.pop("witness", None)
+    if "password" not in setup:
+        setup.pop("trusted-network", None)
+    names = ["new_member", "move", "one_way_firewall", "force_running", "force_stopped", "restore", "meet_stranger"] + ["with_standby"] * 2 * ("standby" in setup)
+    if "witness" in setup:
+        setup["members"] = "2"
+        names += ["witness_outage", "serve_alone_in_turn"]
+    else:
+        names += ["repair", "repair", "miss_all_changes"]
+    procedures = KeyProcedures(chooser, setup)
+    steps = procedures.introduce_key() if "from" in setup else []
+    for _ in range(KEY_ROUNDS):
+        first, second = (getattr(procedures, name)() for name in chooser.sample(names, 2))
+        steps += [*interleave(chooser, first, second), *procedures.admit(), "write", "reunite", *procedures.meet_stranger(), "write"]
+        steps += procedures.maybe(["obey %d" % chooser.randrange(6), "write"])
+    return Plan(setup, steps + each("start", procedures.members) + ["recover " + ",".join(procedures.members), *procedures.admit(), "write", "reunite"])
+
+
 def choose_setup(chooser: random.Random, has_etcd: bool, has_old: bool) -> dict[str, str]:
     setup = {"members": chooser.choice("1333"), "state": chooser.choice(["auto", "auto", "new"])}
     # All draws happen in any case, so that a missing program changes no other seed.
@@ -393,6 +463,8 @@ def generate_for_archive(chooser: random.Random, has_rclone: bool, has_old: bool
 
 
 def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan:
+    if seed % 10 == 5:
+        return generate_for_key(random.Random(seed), has_old)
     chooser = random.Random(seed)
     # It has its own generator, so that it changes no step of a seed.
     distance = {"revision-skip": "1000000"} if random.Random("revision-skip %d" % seed).random() < 0.25 else {}
@@ -410,12 +482,14 @@ def generate(seed: int, has_etcd: bool, has_old: bool, has_rclone: bool) -> Plan
         setup["members"] = "2"
     if seed % 3 and "password" in setup:
         setup["jwt"] = "yes"
+    if seed % 4 < 2 and "password" in setup and "tls" not in setup:
+        setup["trusted-network"] = "yes"
     if "standby" in setup and has_rclone:
         setup["standby"] = "archived"
     enabled = choose_procedures(chooser, setup)
     procedures = Procedures(chooser, setup)
     mistake_rate, obedience = chooser.choice([0, 0.05, 0.15]), chooser.choice([0.3, 1])
-    checks = ["write"] + ["audit"] * ("archive" in setup) + ["compare"] * ("standby" in setup)
+    checks = KeyProcedures(chooser, setup).admit() + ["write"] + ["audit"] * ("archive" in setup) + ["compare"] * ("standby" in setup)
 
     steps = procedures.take_over() if setup.get("from") == "etcd" else procedures.upgrade() if "from" in setup else []
     steps += ["follow"] * ("standby" in setup) + ["audit"] * ("archive" in setup)

@@ -55,6 +55,21 @@ def test_upgrade(program, directory):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("steps", [
+    "members=3 state=auto password=flag hash-check=yes: stranger m3 empty; stranger m3 invented; wipe m3; start m3; admit; expect m3; "
+    "lose-files m2 state,data; start m2; expect m2; stop m2; start-one-way m2; expect m2; reunite",
+    "members=3 state=auto password=flag trusted-network=yes config=yes: wipe m3; start m3; expect m3",
+    "members=3 state=new from=old hash-check=yes: stop m1; start m1; write; stop m2; start m2; write; stop m3; start m3; write; stop m3; start-old m3; "
+    "expect m3; stop m3; copy-before-key m3; start m3; write; miss-upgrade m3; write; start m3; expect m3; finish-upgrade; revert-before-key m3; expect m3; "
+    "stranger m2 restored; stranger m2 forced; start m2; expect m2"], ids=["protected", "opt-out", "upgrade-and-revert"])
+def test_peer_key_plan(program, directory, steps):
+    """Unlike a seed, these require that each member serves again."""
+    fuzz.clear_environment()
+    outcome = fuzz.run(fuzz.options_for(program, released(LAST) if "from=old" in steps else None, SLOWDOWN), Plan.parse(steps), directory)
+    check(not outcome.violation, outcome.violation and outcome.report())
+
+
+@pytest.mark.long
 @pytest.mark.busy
 def test_fresh_seeds(program, directory, run_tap):
     """Three plans at once use up to a core.  A failure is shrunk for up to ten minutes for each kind."""

@@ -24,6 +24,7 @@ PATIENCE = 6                    # for the mutants that a timeout catches
 BUCKET = "members=1 state=auto archive=bucket auto-restore=yes: "
 REVERT = "audit; copy-volumes; start m1; audit; revert-volumes; start m1; "
 RESTORE = "snapshot; write; write; wipe m1; restore m1 snapshot 1 m1; start m1; write"
+PROTECTED = "members=3 state=auto password=flag"
 ROWS = [
     ("lost", "set_aside_deletes", "members=1 state=new: set-aside m1"),
     ("forgotten", "restart_rolls_back", "members=1 state=new: stop m1; start m1; write; stop m1; start m1; write"),
@@ -62,6 +63,11 @@ ROWS = [
     ("term-falls", "skip_forgets_epoch", "members=1 state=new revision-skip=1000000: stop m1; start m1; write; stop m1; start m1; write; " + RESTORE),
     ("wide-revision", "skip_ignores_distance", "members=1 state=new revision-skip=1000000: " + RESTORE),
     ("stale-token", "skip_keeps_auth_revision", "members=1 state=new password=variable jwt=yes: " + RESTORE),
+    ("leaked", "any_machine_is_trusted", PROTECTED + ": stranger m3 empty"),
+    ("disturbed", "stranger_stops_member", "members=3 state=new hash-check=yes: stranger m3 restored"),
+    ("locked-out", "spare_key_ignored", "members=3 state=new: lose-files m3 state,data; start m3; reunite"),
+    ("bad-advice", "opt_out_ignored", PROTECTED + " trusted-network=yes: wipe m3; start m3; write; write"),
+    ("advice-returns", "removal_does_nothing", PROTECTED + ": wipe m3; start m3; admit"),
     ("crash", "child_crashes", "members=1 state=new: snapshot; write"),
     ("not-started", "first_start_refused", "members=1 state=new: write"),
     ("not-started", "first_start_refused", "members=1 state=auto: write"),
@@ -95,7 +101,7 @@ def test_mutation(program, directory, kind, mutation, plan):
         script.chmod(0o700)
     Path(directory, "rusd_waldump").symlink_to(Path(options.programs, "rusd_waldump"))
     options.programs = str(directory)
-    if kind in ("unarchived", "not-started", "not-stopped", "stuck", "unprotected", "advice-returns"):
+    if kind in ("unarchived", "not-started", "not-stopped", "stuck", "unprotected", "advice-returns", "locked-out"):
         options.patience = PATIENCE
     outcome = fuzz.run(options, Plan.parse(plan), directory)
     check(outcome.violation, "the mutation was not caught: %s" % outcome.logs)

@@ -84,6 +84,10 @@ class World:
         self.lab, self.standby = self.machines["lab"], self.machines["standby"]
         self.staging, self.proof = self.machines["staging"], self.machines["proof"]
         self.proof.data = os.path.join(self.scratch, "proof")       # it must not count as a copy of any write
+        self.stranger = Machine("stranger", self.server, top, "http")
+        self.stranger.data = os.path.join(self.scratch, "stranger")
+        # An empty machine then replaces a voter only after "member remove".
+        self.vets_machines = "password" in setup and not {"tls", "trusted-network"} & setup.keys()
         self.bucket = Bucket(self.archive("0"), self.scratch, setup["archive"] == "crypt") if setup.get("archive") in ("bucket", "crypt") else None
         self.destination = self.archive("0") if setup.get("archive") == "command" else None
         self.unused_url = "%s://127.0.0.1:%d" % (scheme, free_ports(1)[0])
@@ -159,6 +163,8 @@ class World:
         machine.has_config_file = "config" in self.setup
         if "strict-security" in self.setup:
             machine.settings["strict-security"] = True
+        if "hash-check" in self.setup:
+            machine.settings["corrupt-check-time"] = 10**9 if "config" in self.setup else "1s"
         if "slow-transfer" in self.setup:
             machine.settings["snapshot-transfer-rate"] = 300000
         if "password" in self.setup:
@@ -166,7 +172,7 @@ class World:
             with open(path, "w") as f:
                 f.write(PASSWORD + "\n")
             machine.environment = {"variable": {"ETCD_ROOT_PASSWORD": PASSWORD}, "file-variable": {"ETCD_ROOT_PASSWORD_FILE": path}}.get(source, {})
-            machine.flags = ["--root-password-file", path] * (source == "flag")
+            machine.flags = ["--root-password-file", path] * (source == "flag") + ["--peer-client-cert-auth=false"] * ("trusted-network" in self.setup)
             if source == "config":
                 machine.settings["root-password-file"] = path
         if "archive" in self.setup:

@@ -156,6 +156,7 @@ def test_moved_files(program: str, directory: str) -> None:
             # The logger closes the old file before it creates the new one.
             wait_until(lambda: not holders(node, moved) and os.path.exists(log), "all have left it: %s" % told)
             wait_until(lambda told=told: told in [x["msg"] for x in lines_of(directory, "rusd")], "the new file says: %s" % told)
+            assert [os.stat(path).st_mode & 0o777 & ~0o640 for path in (log, moved)] == [0, 0]
 
 
 def test_strangers(program: str, directory: str) -> None:

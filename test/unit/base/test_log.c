@@ -280,6 +280,31 @@ bytes_are_escaped_as_etcd_does(void **state)
 								   "\\ufffd\\ufffd\\ufffd\xf0\x9f\x98\x80\\ufffd\"}\n"));
 }
 
+/* log_object() writes the audit log. */
+static void
+terminal_controls_are_escaped_in_every_format(void **state)
+{
+	static const char text[] =
+		"\xc2\x80\xc2\x9f\xc2\xa0\xd8\x9c\xe2\x80\x8d\xe2\x80\x8e\xe2\x80\x8f"
+		"\xe2\x80\xaa\xe2\x80\xae\xe2\x80\xaf\xe2\x81\xa6\xe2\x81\xa9";
+	static const char escaped[] = "\\u0080\\u009f\xc2\xa0\\u061c\xe2\x80\x8d\\u200e\\u200f"
+								  "\\u202a\\u202e\xe2\x80\xaf\\u2066\\u2069";
+	LogField field = LOG_TEXT("t", text);
+	LogEvent events[] = {event_with(text, NULL, 0), event_with("m", &field, 1)};
+	char buffer[LOG_LINE_SIZE];
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(events); i++)
+	{
+		buffer[logline_json(buffer, &events[i])] = '\0';
+		assert_non_null(strstr(buffer, escaped));
+		buffer[logline_console(buffer, &events[i])] = '\0';
+		assert_non_null(strstr(buffer, escaped));
+	}
+	buffer[log_object(buffer, &field, 1)] = '\0';
+	assert_non_null(strstr(buffer, escaped));
+}
+
 static void
 a_name_stands_once_in_a_line(void **state)
 {
@@ -674,6 +699,7 @@ main(void)
 		cmocka_unit_test(any_text_gives_one_valid_line),
 		cmocka_unit_test(lines_are_cut_at_every_length),
 		cmocka_unit_test(bytes_are_escaped_as_etcd_does),
+		cmocka_unit_test(terminal_controls_are_escaped_in_every_format),
 		cmocka_unit_test(a_name_stands_once_in_a_line),
 		cmocka_unit_test(console_lines_are_for_people),
 		log_test(outputs_and_levels_are_checked),

@@ -292,7 +292,7 @@ log_stderr_is_journal(void)
 int
 log_open_file(const char *path)
 {
-	return open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_CLOEXEC, 0644);
+	return open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_CLOEXEC, 0640);
 }
 
 /* Replaces each %XX in place.  Changes nothing, and returns false, if one is invalid. */

@@ -75,14 +75,19 @@ printf_like(2, 3) static void put_format(Line *line, const char *format, ...)
 	logline_put_text(line, buffer);
 }
 
-/* Writes a character, escaped if JSON needs that.  Returns its length in the text. */
+/* Writes a character, escaped for JSON and for terminals.  Returns its length in the text. */
 static size_t
 put_character(Line *line, const uint8_t *p)
 {
 	Bytes rest = {p, strnlen((const char *) p, 4)};
+	size_t size = utf8_length(p, rest.length);
 	char escaped[UTF8_JSON_BYTES];
+	size_t length = utf8_take_json(&rest, false, escaped);
 
-	logline_put(line, escaped, utf8_take_json(&rest, false, escaped));
+	if (size > 1 && utf8_is_unprintable(p, size))
+		length = (size_t) snprintf(escaped, sizeof(escaped), "\\u%04x",
+								   (uint16_t) utf8_code_point(p, size));
+	logline_put(line, escaped, length);
 	return (size_t) (rest.data - p);
 }
 

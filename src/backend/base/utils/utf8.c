@@ -74,14 +74,11 @@ utf8_code_point(const uint8_t *at, size_t size)
 bool
 utf8_is_unprintable(const uint8_t *at, size_t size)
 {
-	if (size == 1)
-		return *at < 0x20 || *at == 0x7f;
-	if (size == 2)
-		return at[0] == 0xc2 && at[1] < 0xa0;
-	/* U+2028 to U+202E, and U+2066 to U+2069 */
-	return size == 3 && at[0] == 0xe2 &&
-		   ((at[1] == 0x80 && at[2] >= 0xa8 && at[2] <= 0xae) ||
-			(at[1] == 0x81 && at[2] >= 0xa6 && at[2] <= 0xa9));
+	uint32_t code = utf8_code_point(at, size);
+
+	return code < 0x20 || (code >= 0x7f && code < 0xa0) || code == 0x61c || code == 0x200e ||
+		   code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
+		   (code >= 0x2066 && code <= 0x2069);
 }
 
 size_t

@@ -18,7 +18,7 @@ typedef struct LogFile
 	int file;       /* -1 if it cannot be opened */
 	bool grows;     /* the full file could not be renamed, so it grows further; this was logged */
 	uint64_t lost;  /* how many lines were lost since the last one was written */
-	bool is_public; /* created with mode 0644, as etcd does without rotation */
+	bool is_public; /* without rotation, its group may read it too */
 } LogFile;
 
 /*

@@ -21,8 +21,8 @@ unknown_keys_of_transport_security_are_reported(void **state)
 		"line 3: unknown key \"client-transport-security.client_cert_auth\", which may affect "
 		"access control: did you mean \"client-transport-security.client-cert-auth\"?");
 	file_reported(
-		"peer-transport-security: {ca-file: x}\n",
-		"line 1: unknown key \"peer-transport-security.ca-file\", which may affect access control");
+		"peer-transport-security: {ca-path: x}\n",
+		"line 1: unknown key \"peer-transport-security.ca-path\", which may affect access control");
 	/* The right name in the wrong section. */
 	file_reported("client-transport-security: {tls-min-version: TLS1.3}\n",
 				  "line 1: unknown key \"client-transport-security.tls-min-version\", which may "
@@ -242,7 +242,7 @@ misspelled_variables_are_reported(void **state)
 										 "ETCD_CLIENT_PORT",
 										 "ETCD_PEER_SERVICE_PORT",
 										 "ETCD_ROOT_PASSWORD",
-										 "ETCD_CA_FILE",
+										 "ETCD_CAFILE",
 										 "ETCD_CLIENT_CA_FILE",
 										 "ETCD_CERTFILE",
 										 "ETCD_KEYFILE",
@@ -642,7 +642,6 @@ a_lost_restriction_is_refused_beyond_loopback(void **state)
 		{"peer", "https", PEER_PAIR "--peer-trusted-ca-file=a", "RUSD_PEER_CRLFILE=r", NULL},
 		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {client_cert_auth: on}"},
 		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {client-cert-auth: }"},
-		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {ca-file: a}"},
 		{"client", "https", CLIENT_PAIR, NULL, "trusted-ca-file: a"},
 		{"client", "https", CLIENT_PAIR, NULL, "a: b\n---\n" CLIENTS_MTLS "}"},
 		{"client", "https", "", NULL, CLIENTS_MTLS ", crl-file: a}"},
@@ -651,6 +650,15 @@ a_lost_restriction_is_refused_beyond_loopback(void **state)
 		{"peer", "https", "", NULL, PEERS_MTLS "}\nallowed-cn: [a]"},
 		{"peer", "https", PEER_PAIR, NULL, "peer-transport-securty: {client-cert-auth: true}"},
 		{"peer", "https", PEER_PAIR, NULL, "peer-transport-securty: &x {trusted-ca-file: a}"},
+		/* Former names. */
+		{"client", "https", CLIENT_PAIR, "ETCD_CA_FILE=a", NULL},
+		{"client", "https", CLIENT_PAIR "--trusted-ca-file=", "ETCD_CA_FILE=a", NULL},
+		{"client", "https", CLIENT_PAIR, "ETCD_CA_FILE=a", "name: a"},
+		{"client", "https", CLIENT_PAIR, NULL, "client-transport-security: {ca-file: a}"},
+		{"client", "https", CLIENT_PAIR, NULL, "ca-file: a"},
+		{"peer", "https", PEER_PAIR, "ETCD_PEER_CA_FILE=a", NULL},
+		{"peer", "https", PEER_PAIR, NULL, "peer-ca-file: a"},
+		{"peer", "https", PEER_PAIR, NULL, "x: &ca a\npeer-transport-security: {ca-file: *ca}"},
 		/* Replaced. */
 		{"client", "https", "--auto-tls --trusted-ca-file=a --trusted-ca-file=", NULL, NULL},
 		{"client", "https", "--client-crl-file=r", NULL, CLIENTS_MTLS "}\nclient-crl-file: s"},
@@ -690,7 +698,6 @@ other_lost_settings_are_only_reported(void **state)
 		{"peer", "http", "--peer-client-cert-file=c", NULL, NULL},
 		/* Another setting has the same effect. */
 		{"client", "https", "", NULL, CLIENTS_MTLS ", client_cert_auth: true}"},
-		{"client", "https", "", NULL, CLIENTS_MTLS ", ca-file: a}"},
 		{"client", "https", "--client-crl-file=r", "ETCD_CLIENT_CRL_FILE=r", CLIENTS_MTLS "}"},
 		{"peer", "https", "", NULL, PEERS_MTLS "}\n" PEERS_MTLS "}"},
 	};
@@ -705,6 +712,29 @@ other_lost_settings_are_only_reported(void **state)
 	accepted(
 		"--listen-peer-urls=http://0.0.0.0:1 --initial-advertise-peer-urls=https://a:1 " PEER_PAIR
 		"--peer-trusted-ca-file=a --strict-security");
+}
+
+static void
+former_names_are_harmless_next_to_the_present_ones(void **state)
+{
+	static const LostSetting rows[] = {
+		{"client", "https", CLIENT_PAIR "--trusted-ca-file=a", "ETCD_CA_FILE=b", NULL},
+		{"client", "https", "", "ETCD_CA_FILE=b", CLIENTS_MTLS ", ca-file: b}"},
+		{"client", "https", CLIENT_PAIR, "ETCD_CA_FILE=\"\"", NULL},
+		{"peer", "https", PEER_PAIR "--peer-trusted-ca-file=a", "ETCD_PEER_CA_FILE=b", NULL},
+		{"peer", "https", PEER_PAIR "--peer-trusted-ca-file=a", NULL,
+		 "peer-transport-security: {ca-file: b}"},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < lengthof(rows); i++)
+		if (parse_listening(&rows[i], "0.0.0.0") != -1 || config_ignores_protection())
+			fail_msg("row %zu: %s", i, errors);
+	assert_int_equal(parse("--ca-file=a"), 2);
+	assert_int_equal(parse("--peer-ca-file=a"), 2);
+	(void) setenv("ETCD_PEER_CA_FILE", "a", 1);
+	reported("", "ETCD_PEER_CA_FILE is a name of etcd 3.3, and has no effect: set "
+				 "--peer-trusted-ca-file instead");
 }
 
 #define PLAIN_PEERS "--listen-peer-urls=http://0.0.0.0:1 " PEER_PAIR "--peer-trusted-ca-file=a "
@@ -808,6 +838,7 @@ main(void)
 		plain_test(restrictions_that_apply_to_nothing_are_reported),
 		file_test(a_lost_restriction_is_refused_beyond_loopback),
 		file_test(other_lost_settings_are_only_reported),
+		file_test(former_names_are_harmless_next_to_the_present_ones),
 		file_test(declined_peer_files_are_a_warning),
 		file_test(only_credentials_or_the_flag_let_an_empty_machine_in),
 		plain_test(no_listener_trusts_the_system_cas),

@@ -281,20 +281,18 @@ key_may_restrict(const char *path)
 	return true;
 }
 
-/* Returns the flag that a key stands for, or "".  Sets *is_sure to false if that is only assumed. */
+/* Returns the flag that a key may stand for, or "". */
 static const char *
-flag_meant(const char *path, bool *is_sure)
+flag_meant(const char *path)
 {
 	const char *meant = key_meant(path), *dot = strrchr(path, '.');
 	const Param *param = NULL;
 
-	*is_sure = true;
 	if (meant != NULL && key_find(meant, &param) == KEY_NOT_YET)
 		return "peer-cert-allowed-cn";
 	if (meant != NULL || dot == NULL || !key_guards(path))
 		return param != NULL ? param->flag : "";
-	/* etcd had this name up to 3.3.  Any other key of such a section may be any restriction. */
-	*is_sure = strcmp(dot, ".ca-file") == 0;
+	/* Any other key of such a section may be any restriction. */
 	return "trusted-ca-file";
 }
 
@@ -390,14 +388,10 @@ extend_path(char path[PATH_SIZE], const char *prefix, const char *name)
 static void
 lose_value(const char *path, const Node *value, const char *reason)
 {
-	bool is_sure;
-	const char *flag = flag_meant(path, &is_sure), *text = NULL;
+	bool is_known = value != NULL && value->kind == NODE_TEXT && key_meant(path) != NULL;
 
-	if (value != NULL && says_nothing(value, true))
-		return;
-	if (value != NULL && value->kind == NODE_TEXT && is_sure)
-		text = value->text;
-	protection_lose(flag, path, text, reason);
+	if (value == NULL || !says_nothing(value, true))
+		protection_lose(flag_meant(path), path, is_known ? value->text : NULL, reason);
 }
 
 /*
@@ -570,7 +564,8 @@ static bool
 look_for_guards(Walk *walk, const char *path, const Node *value, int line)
 {
 	/* If the key resembles a known one, false is the default of that, too. */
-	if (says_nothing(value, key_meant(path) != NULL))
+	if (says_nothing(value, key_meant(path) != NULL) ||
+		((!value->used || strchr(path, '.') != NULL) && protection_note_former(path, strlen(path))))
 		return true;
 	/*
 	 * An unknown key may be there to define an anchor.  At the top level, an alias must use the

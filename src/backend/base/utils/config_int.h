@@ -240,6 +240,8 @@ extern bool protection_ignore(const Param *param, const char *file, const char *
  */
 extern void protection_lose(const char *flag, const char *key, const char *value,
 							const char *reason);
+/* Records a variable or key if it is the former name of a restriction, and returns whether it is. */
+extern bool protection_note_former(const char *name, size_t length);
 extern void protection_forget(void);
 /* Records the settings that apply to nothing, and decides whether the member may start. */
 extern bool protection_check(char error[CONFIG_ERROR_SIZE]);

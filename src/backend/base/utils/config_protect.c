@@ -47,6 +47,7 @@ typedef struct Loss
 } Loss;
 
 static Loss losses[AUDIENCE_COUNT][RESTRICTION_COUNT];
+static const char *former_names[AUDIENCE_COUNT]; /* of the CA file, as given */
 
 static void
 record_loss(Loss *loss, const char *value, const char *reason)
@@ -78,6 +79,20 @@ protection_lose(const char *flag, const char *key, const char *value, const char
 				meant = CLIENTS;
 			record_loss(&losses[meant][kind], value, reason);
 		}
+}
+
+/* Only the CA files were renamed.  Clients have similar variables, so a name must match exactly. */
+bool
+protection_note_former(const char *name, size_t length)
+{
+	static const char names[] = "ETCD_CA_FILE,ca-file,client-transport-security.ca-file,"
+								"ETCD_PEER_CA_FILE,peer-ca-file,peer-transport-security.ca-file";
+
+	if (!config_list_has(names, name, length))
+		return false;
+	name = config_keep_formatted("%.*s", (int) length, name);
+	former_names[strcasestr(name, "peer") != NULL ? PEERS : CLIENTS] = name;
+	return true;
 }
 
 /* Finds a listen URL that other hosts can reach. */
@@ -189,6 +204,13 @@ check_restrictions(Audience audience, char error[CONFIG_ERROR_SIZE])
 	bool lacks_ca = verifies_certificates(audience) && *restriction_text(audience, BY_CA) == '\0';
 	ConfigUrl url;
 
+	if (former_names[audience] != NULL && *restriction_text(audience, BY_CA) == '\0')
+	{
+		(void) refuse(error, "%s is a name of etcd 3.3, and has no effect: set --%s instead",
+					  former_names[audience], flags[BY_CA]);
+		(void) protection_ignore(NULL, NULL, error);
+		record_loss(&losses[audience][BY_CA], NULL, error);
+	}
 	/* The secret admits only members. */
 	if (audience == PEERS && *config.peer_secret_file != '\0')
 		return true;
@@ -219,6 +241,7 @@ protection_forget(void)
 {
 	ignored_count = 0;
 	memset(losses, 0, sizeof(losses));
+	former_names[CLIENTS] = former_names[PEERS] = NULL;
 }
 
 bool

@@ -213,6 +213,56 @@ def test_side_by_side(program: str, files: Files) -> None:
             c.close()
 
 
+@only_rusd
+@pytest.mark.alone
+def test_plain_url_needs_a_login(program: str, files: Files) -> None:
+    """--client-cert-auth closes a plain URL that other hosts can reach, but none that is local.  A CA file alone closes none."""
+    no_user = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
+    local, = free_ports(1)
+    path = os.path.join(files.directory, "socket")
+    with Node(program, files.flags() + ["--bcrypt-cost=4"], start=False) as server:
+        server.flags += ["--listen-client-urls=http://0.0.0.0:%d,https://0.0.0.0:%d,http://127.0.0.1:%d,unix://%s" % (server.client, server.client, local, path)]
+        server.start()
+        assert server.metrics()['rusd_condition{condition="security-setting-ignored"}'] == 1
+        assert [server.get(page)[0] for page in ("/health", "/readyz", "/livez", "/version")] == [200] * 4
+        with contextlib.closing(Client(server.endpoint, files.tls(files.client))) as admin, contextlib.closing(Client(server.endpoint)) as plain:
+            admin.put(b"key", b"secret")
+            for endpoint in ("127.0.0.1:%d" % local, "unix://" + path):
+                with contextlib.closing(Client(endpoint)) as neighbour:
+                    assert neighbour.range(b"key").count == 1
+            for method, name, fields in (("KV/Range", "Range", {"key": b"key"}), ("KV/Put", "Put", {"key": b"key"}), ("Lease/LeaseGrant", "LeaseGrant", {"TTL": 60}),
+                                         ("Cluster/MemberList", "MemberList", {}), ("Maintenance/Status", "Status", {}),
+                                         ("Auth/UserAdd", "AuthUserAdd", {"name": "root", "password": "mine"})):
+                assert error_of(plain.call, method, plain.message(name + "Request", **fields)) == no_user, method
+            assert error_of(next, plain.stream("Maintenance/Snapshot", plain.message("SnapshotRequest"))) == no_user
+            watch = plain.message("WatchRequest", create_request={"key": b"key", "start_revision": 1})
+            send, responses = plain.duplex("Watch/Watch")
+            send(watch)
+            assert no_user[1] in next(responses).cancel_reason
+            send(None)
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.client, timeout=PATIENCE)) as json:
+                json.request("POST", "/v3/kv/range", '{"key": "a2V5"}')
+                assert no_user[1] in json.getresponse().read().decode()
+
+            admin.call("Auth/UserAdd", admin.message("AuthUserAddRequest", name="root", password="right"))
+            admin.call("Auth/UserGrantRole", admin.message("AuthUserGrantRoleRequest", user="root", role="root"))
+            admin.call("Auth/AuthEnable", admin.message("AuthEnableRequest"))
+            assert error_of(plain.range, b"key") == no_user
+            plain.log_in("root", "right")
+            send, responses = plain.duplex("Watch/Watch")
+            send(watch)
+            assert next(responses).created and next(responses).events[0].kv.value == b"secret"
+            plain.call("Auth/AuthDisable", plain.message("AuthDisableRequest"))
+            admin.put(b"key", b"later")
+            assert error_of(next, responses)[0] == "UNAVAILABLE" and error_of(plain.range, b"key") == no_user
+            send(None)
+        server.stop()
+        server.flags.remove("--client-cert-auth")
+        server.start()
+        with contextlib.closing(Client(server.endpoint)) as plain:
+            assert plain.range(b"key").count == 1
+
+
 def test_automatic(program: str) -> None:
     anybody = Tls()
     with Node(program, ["--auto-tls"], tls=anybody) as server:

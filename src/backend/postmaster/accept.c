@@ -371,6 +371,7 @@ serve_connection(Queued *entry, uint64_t now_ns)
 							 .transport = listen_socket->transport,
 							 .serves = listen_socket->serves,
 							 .listen_number = entry->listen_number,
+							 .is_exposed = listen_socket->is_exposed,
 							 .is_urgent = entry->list == QUEUE_URGENT,
 							 .prefers_pool =
 								 entry->is_probe || entry->is_closed || now_ns < backlog_until_ns};

@@ -212,6 +212,7 @@ open_url(const ConfigUrl *url, bool both, Listener listener, Transport transport
 			return false;
 		}
 		keep_socket(fd, url, listener, transport);
+		listen_sockets[listen_count - 1].is_exposed = !resolve_is_loopback(url->host);
 		opened++;
 	}
 	resolve_free(found);

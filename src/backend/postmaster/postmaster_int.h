@@ -31,6 +31,7 @@ typedef struct ListenSocket
 	Listener listener;
 	Transport transport;
 	Serves serves;
+	bool is_exposed;   /* neither loopback nor a Unix socket */
 	uint64_t inode;    /* inode number of the file of a unix socket */
 	char address[128]; /* URL, for logs */
 } ListenSocket;

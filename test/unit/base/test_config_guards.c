@@ -799,6 +799,25 @@ only_credentials_or_the_flag_let_an_empty_machine_in(void **state)
 	assert_true(config_guards_replacement(true));
 }
 
+#define BOTH_SCHEMES(host)                                                                         \
+	"--listen-client-urls=https://0.0.0.0:1,http://" host                                          \
+	":2 --advertise-client-urls=https://a:1 --trusted-ca-file=a " CLIENT_PAIR
+
+static void
+a_plain_url_next_to_required_certificates_is_reported(void **state)
+{
+	(void) state;
+	reported_with(BOTH_SCHEMES("0.0.0.0") "--client-cert-auth",
+				  "cannot take effect at an http URL");
+	reported_with(
+		BOTH_SCHEMES("[::1]") "--client-cert-auth --listen-client-http-urls=HTTP://[::]:3",
+		"cannot take effect at an http URL");
+	accepted(BOTH_SCHEMES(
+		"127.0.0.1") "--client-cert-auth --listen-metrics-urls=http://0.0.0.0:3 --strict-security");
+	(void) setenv("ETCD_CLIENT_CERT_AUT", "true", 1);
+	refused_with(BOTH_SCHEMES("0.0.0.0"), LACKS);
+}
+
 static void
 no_listener_trusts_the_system_cas(void **state)
 {
@@ -839,6 +858,7 @@ main(void)
 		file_test(a_lost_restriction_is_refused_beyond_loopback),
 		file_test(other_lost_settings_are_only_reported),
 		file_test(former_names_are_harmless_next_to_the_present_ones),
+		file_test(a_plain_url_next_to_required_certificates_is_reported),
 		file_test(declined_peer_files_are_a_warning),
 		file_test(only_credentials_or_the_flag_let_an_empty_machine_in),
 		plain_test(no_listener_trusts_the_system_cas),

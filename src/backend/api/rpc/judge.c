@@ -408,6 +408,8 @@ judge_for(RpcCall *call, const Snapshot *snapshot, Rights rights, const Protobuf
 	}
 	else if (is_throttled(call, rights, status))
 		status = RUSD_AGAIN;
+	else if (unlikely(call->rpc->identities.needs_login) && status == RUSD_OK)
+		status = rights == RIGHTS_NOBODY || rights == RIGHTS_VISITOR ? RUSD_OK : RUSD_USER_EMPTY;
 	if (status == RUSD_OK && call->principal.root == 0 && rights != RIGHTS_NOBODY &&
 		rights != RIGHTS_VISITOR)
 		call->principal = principal_of(asking.who, snapshot);
@@ -476,9 +478,9 @@ judge_principal_as(RpcCall *call, const Snapshot *snapshot, const ProtobufCMessa
 	AuthState state;
 	Status status = auth_state_enforced(snapshot, &state);
 
-	if (status != RUSD_OK || !state.enabled)
+	if (status != RUSD_OK || (!state.enabled && !call->rpc->identities.needs_login))
 		return status;
-	status = identify_again(call, snapshot, &state, &asking.who);
+	status = state.enabled ? identify_again(call, snapshot, &state, &asking.who) : RUSD_USER_EMPTY;
 	/* Clients reopen a stream only after UNAVAILABLE, but repeat other calls after an invalid token. */
 	if (judge_is_refusal(status) && call->answer.is_endless)
 		return RUSD_RIGHTS_CHANGED;

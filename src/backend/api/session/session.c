@@ -196,6 +196,8 @@ set_up_session(Session *session)
 	session->rpc->gate = limits.gate;
 	if (config.client_cert_auth && session->stream.has_tls)
 		front_certify(session->rpc, stream_peer_name(&session->stream, name, sizeof(name)));
+	else if (config.client_cert_auth && my_listener == LISTENER_CLIENT)
+		session->rpc->identities.needs_login = session->from->is_exposed;
 	if (trace_ring != NULL)
 		(void) getsockname(session->stream.socket, &session->rpc->server_address.any,
 						   &(socklen_t){sizeof(TraceAddress)});

@@ -13,6 +13,7 @@
 #include "base/port/resolve.h"
 #include "base/utils/configcheck.h"
 #include "base/utils/log.h"
+#include "base/utils/match.h"
 #include "base/utils/units.h"
 #include "config_int.h"
 
@@ -95,9 +96,9 @@ protection_note_former(const char *name, size_t length)
 	return true;
 }
 
-/* Finds a listen URL that other hosts can reach. */
+/* Finds a listen URL that other hosts can reach, and whose text begins with `prefix`. */
 static bool
-find_exposed(const char *list, bool needs_tls, ConfigUrl *url)
+find_exposed(const char *list, const char *prefix, ConfigUrl *url)
 {
 	char error[CONFIG_ERROR_SIZE];
 	const char *item;
@@ -105,16 +106,16 @@ find_exposed(const char *list, bool needs_tls, ConfigUrl *url)
 
 	while ((item = list_next(&list, &length)) != NULL)
 		if (config_url_parse(item, length, url, error) && url->scheme[0] != 'u' &&
-			!resolve_is_loopback(url->host) && (!needs_tls || config_url_has_tls(url)))
+			!resolve_is_loopback(url->host) && text_has_prefix(url->text, prefix))
 			return true;
 	return false;
 }
 
 static bool
-api_is_exposed(ConfigUrl *url)
+api_is_exposed(const char *prefix, ConfigUrl *url)
 {
-	return find_exposed(config.listen_client_urls, false, url) ||
-		   find_exposed(config.listen_client_http_urls, false, url);
+	return find_exposed(config.listen_client_urls, prefix, url) ||
+		   find_exposed(config.listen_client_http_urls, prefix, url);
 }
 
 /* A plaintext metrics URL is meant to be open, whatever clients need. */
@@ -122,27 +123,24 @@ static bool
 is_exposed(Audience audience, ConfigUrl *url)
 {
 	if (audience == PEERS)
-		return find_exposed(config.listen_peer_urls, false, url);
-	return api_is_exposed(url) || find_exposed(config.listen_metrics_urls, true, url);
+		return find_exposed(config.listen_peer_urls, "", url);
+	return api_is_exposed("", url) || find_exposed(config.listen_metrics_urls, "https:", url);
 }
 
 bool
 config_is_exposed(void)
 {
-	ConfigUrl url;
-
-	return api_is_exposed(&url) || is_exposed(PEERS, &url);
+	return api_is_exposed("", &(ConfigUrl){0}) || is_exposed(PEERS, &(ConfigUrl){0});
 }
 
 /* TLS for metrics alone does not count if the keys are served to other hosts. */
 static bool
 clients_use_tls(void)
 {
-	ConfigUrl url;
-
 	return config_urls_have_tls(config.listen_client_urls) ||
 		   config_urls_have_tls(config.listen_client_http_urls) ||
-		   (config_urls_have_tls(config.listen_metrics_urls) && !api_is_exposed(&url));
+		   (config_urls_have_tls(config.listen_metrics_urls) &&
+			!api_is_exposed("", &(ConfigUrl){0}));
 }
 
 static bool
@@ -192,7 +190,9 @@ is_lost(Audience audience, Restriction kind)
 	if (loss->reason == NULL)
 		return false;
 	if (kind == BY_CERTIFICATE)
-		return !verifies_certificates(audience);
+		return !verifies_certificates(audience) ||
+			   (audience == CLIENTS && !config.client_cert_auth &&
+				api_is_exposed("http:", &(ConfigUrl){0}));
 	return loss->value == NULL || strcmp(loss->value, restriction_text(audience, kind)) != 0;
 }
 
@@ -204,6 +204,12 @@ check_restrictions(Audience audience, char error[CONFIG_ERROR_SIZE])
 	bool lacks_ca = verifies_certificates(audience) && *restriction_text(audience, BY_CA) == '\0';
 	ConfigUrl url;
 
+	if (audience == CLIENTS && config.client_cert_auth && clients_use_tls() &&
+		api_is_exposed("http:", &(ConfigUrl){0}))
+		(void) protection_ignore(
+			NULL, NULL,
+			"--client-cert-auth cannot take effect at an http URL, which serves only probes, "
+			"metrics and logged-in users: remove that URL");
 	if (former_names[audience] != NULL && *restriction_text(audience, BY_CA) == '\0')
 	{
 		(void) refuse(error, "%s is a name of etcd 3.3, and has no effect: set --%s instead",

@@ -62,6 +62,7 @@ typedef struct Identities
 	 * (AUTH-42).
 	 */
 	bool is_certified;
+	bool needs_login; /* --client-cert-auth, but no TLS at a URL that other hosts can reach */
 	char certified[CERTIFIED_NAME_BYTES]; /* the name in the certificate; "": it has none */
 	Identity *again; /* the latest result of identify_again() in this iteration, or NULL */
 } Identities;

@@ -43,6 +43,7 @@ typedef struct Connection
 	 * it.
 	 */
 	uint32_t listen_number;
+	bool is_exposed;     /* other hosts can reach that socket */
 	bool is_urgent;      /* it has not waited for backends to have capacity */
 	bool prefers_pool;   /* it does not justify a fork */
 	uint32_t reassigned; /* times that it was taken back from a pooled backend */

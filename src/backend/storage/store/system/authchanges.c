@@ -428,6 +428,7 @@ disable(AuthChange *change, Status *verdict)
 	if (status != RUSD_OK)
 		return status;
 	store->auth.enabled = false;
+	store->withdrawn = ALL_USER_BUCKETS; /* some connections need a login */
 	store->auth.tokens_after = store->index;
 	return auth_changed(store);
 }

@@ -10,6 +10,8 @@ import concurrent.futures
 import contextlib
 import os
 import signal
+import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from typing import Any
@@ -79,8 +81,7 @@ def test_waiter_without_a_key_runs_nothing(cluster: Cluster, ctl: str, directory
             place.call("KV/DeleteRange", "DeleteRangeRequest", key=key.encode())
         assert (waiter.ended(), waiter.complaints) == (1, ["Error: session expired"])
         assert not os.path.exists(directory + "/ran")
-        holder.process.send_signal(signal.SIGINT)
-        holder.ended()
+        assert (holder.ended(), holder.complaints) == (1, ["Error: session expired"])
 
 
 def test_one_at_a_time(place: Place) -> None:
@@ -175,6 +176,46 @@ def test_program_ends_with_its_lease(node: Node, ctl: str, status: int, result: 
         client.call("Lease/LeaseRevoke", client.message("LeaseRevokeRequest", ID=client.range(b"p/", b"p0").kvs[0].lease))
         all_end(family)
         assert (holder.ended(), holder.complaints) == (result[0], ["the lock is lost: sent SIGTERM to the program", result[1]])
+
+
+def test_key_is_deleted(node: Node, ctl: str) -> None:
+    """Only that ends a holder.  A new value, a compaction and a restart do not."""
+    with family_under_lock(ctl, node.endpoint, "--ttl=600") as (holder, family), Running(ctl, [node.endpoint], "lock", "q", "--ttl=600") as bare, \
+            Running(ctl, [node.endpoint], "elect", "r", "me") as leader:
+        bare.printed("")
+        leader.printed("me")
+        with contextlib.closing(Client(node.endpoint)) as client:
+            for kv in client.range(b"p/", b"r0").kvs:
+                client.call("KV/Put", client.message("PutRequest", key=kv.key, value=b"new", ignore_lease=True))
+            client.put(b"other", b"")
+            client.call("KV/Compact", client.message("CompactionRequest", revision=client.put(b"other", b"").header.revision))
+        node.stop(signal.SIGKILL)
+        node.start()
+        wait_until(lambda: node.metrics()["etcd_debugging_mvcc_watcher_total"] == 3, "all watch their keys again")
+        assert all(map(alive, family)) and [command.process.poll() for command in (holder, bare, leader)] == [None] * 3
+        with contextlib.closing(Client(node.endpoint)) as client:
+            assert client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"p/", range_end=b"r0")).deleted == 3
+            all_end(family)
+            assert (holder.ended(), holder.complaints) == (1, ["the lock is lost: sent SIGTERM to the program", "Error: session expired"])
+            assert (bare.ended(), bare.complaints) == (1, ["Error: session expired"])
+            assert (leader.ended(), leader.complaints) == (1, ["Error: elect: session expired"])
+            assert not client.call("Lease/LeaseLeases", client.message("LeaseLeasesRequest")).leases
+
+
+@pytest.mark.parametrize("setup, wait, farewell", [
+    ("SIG_DFL", "pause()", []),
+    ("lambda *_: exit(print('term'))", "import threading; threading.Event().wait()", ["term"]),
+    ("SIG_DFL); pthread_sigmask(SIG_BLOCK, [SIGTERM]", "sigwait([SIGTERM]); print('term')", ["term"])], ids=["default", "handler", "sigwait"])
+def test_first_process_of_a_namespace(node: Node, ctl: str, setup: str, wait: str, farewell: list[str]) -> None:
+    """It is killed only if it would never see SIGTERM."""
+    unshare = ["unshare", "--user", "--pid", "--fork"]
+    if subprocess.run([*unshare, "true"], capture_output=True).returncode != 0:
+        pytest.skip("needs PID namespaces")
+    script = "from signal import *; signal(SIGTERM, %s); print('ready', flush=True); %s" % (setup, wait)
+    with Running(ctl, [node.endpoint], "lock", "p", "--ttl=600", "--", *unshare, sys.executable, "-c", script) as holder, contextlib.closing(Client(node.endpoint)) as client:
+        holder.printed("ready")
+        client.call("KV/DeleteRange", client.message("DeleteRangeRequest", key=b"p/", range_end=b"p0"))
+        assert holder.ended() != 0 and holder.lines == ["ready", *farewell]
 
 
 def test_program_ends_without_a_cluster(node: Node, ctl: str) -> None:

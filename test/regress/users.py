@@ -260,7 +260,7 @@ def test_refused_password_ends_commands(ctl: str, server: str, tmp_path) -> None
         place.run("put", "from/a", "first")
         wait_until(lambda: all(command.lines for command in (holder, *printing)) and place.run("get", "to/a"), "all commands work")
         # Unlike the others, the observer has not shown that its watch exists.
-        wait_until(lambda: node.metrics()["etcd_debugging_mvcc_watcher_total"] == 3 and place.renewals() >= 3, "all streams are open")
+        wait_until(lambda: node.metrics()["etcd_debugging_mvcc_watcher_total"] == 5 and place.renewals() >= 3, "all streams are open")
         place.set_password("other")
         for command in (*printing, mirror):
             assert command.ended() != 0 and any("authentication failed" in line for line in command.complaints), command.complaints

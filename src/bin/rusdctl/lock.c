@@ -6,11 +6,17 @@
  */
 #include "rusd_fe.h"
 
+#include <signal.h>
+#include <unistd.h>
+
+#include "base/port/fork.h"
 #include "ctl.h"
 #include "supervise.h"
 #include "watcher.h"
 
 #define DEFAULT_CLAIM_TTL 60
+/* A member that is cut off sends no events, so a holder also reads its key this often. */
+#define RECHECK_NS (10 * NS_PER_S)
 
 typedef struct Claim
 {
@@ -19,6 +25,7 @@ typedef struct Claim
 	/* when this key was found to be the oldest; later owners get higher revisions */
 	int64_t revision;
 	Program keeper; /* the process that renews the lease; it ends when the lease is lost */
+	pid_t sentinel; /* the process that kills the keeper when the key is deleted, or 0 */
 } Claim;
 
 /* ==== a place in the queue ==== */
@@ -41,6 +48,8 @@ claim_revoke(Claim *claim)
 	Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
 	CtlError why;
 
+	if (claim->sentinel > 0)
+		(void) kill(claim->sentinel, SIGKILL);
 	if (!keeper_end(&claim->keeper))
 		return NULL;
 	request.id = claim->lease;
@@ -175,15 +184,56 @@ await_deletion(Claim *claim, const Mvccpb__KeyValue *kv)
 	}
 }
 
-/* If the key was deleted during the wait, the next client has the lock. */
+/* Returns when the key may have changed after `revision`, the watch has ended, or time is up. */
 static void
-check_own_key(Claim *claim, int64_t created)
+await_change(Client *client, ProtobufCBinaryData key, int64_t revision)
+{
+	Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+	Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+	int64_t limit = client_now() + RECHECK_NS;
+	Rpc *stream = rpc_open(client, &watch_method);
+	ProtobufCMessage *response;
+
+	create.key = key;
+	create.start_revision = revision + 1;
+	request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+	request.create_request = &create;
+	Check(stream != NULL);
+	ctl_pause(); /* the stream may fail again and again */
+	rpc_send(stream, &request.base);
+	/* The first response only confirms or refuses the watch. */
+	for (int count = 0; count < 2 && client_now() < limit; count += response != NULL)
+		if ((response = rpc_next_message(stream)) != NULL)
+			ctl_keep(response);
+		else if (rpc_ended(stream, &(int){0}, &(const char *){NULL}))
+			break;
+		else
+			client_wait(client, NULL, 0, limit);
+	rpc_close(stream);
+}
+
+/* [ctl-5] Only a linearizable read proves the loss.  In an outage, the lease decides. */
+static void
+guard_own_key(Claim *claim, int64_t created)
 {
 	Etcdserverpb__RangeRequest get = own_key(claim);
 	const Etcdserverpb__RangeResponse *reply = claim_ask(claim, &range_method, &get.base);
+	Failover f = {0};
 
 	if (reply->n_kvs == 0 || reply->kvs[0]->create_revision != created)
 		claim_give_up(claim, EXIT_ERROR, "session expired");
+	if ((claim->sentinel = fork_process(DIES_WITH_PARENT)) < 0)
+		claim_give_up(claim, EXIT_ERROR, "could not start a process");
+	if (claim->sentinel > 0)
+		return;
+	closefrom(STDERR_FILENO + 1);
+	for (const void *mark = ctl_mark();; ctl_release(mark))
+		if ((reply = failover_call(&f, &range_method, &get.base, 0, &(CtlError){0})) == NULL)
+			ctl_pause();
+		else if (reply->n_kvs > 0 && reply->kvs[0]->create_revision == created)
+			await_change(f.client, get.key, reply->header->revision);
+		else
+			_exit(kill(claim->keeper.pid, SIGKILL) != 0);
 }
 
 static void
@@ -202,7 +252,7 @@ await_turn(Claim *claim, const char *name, int64_t created)
 			break;
 		await_deletion(claim, reply->kvs[0]);
 	}
-	check_own_key(claim, created);
+	guard_own_key(claim, created);
 }
 
 /*
@@ -252,13 +302,12 @@ claim_take(Claim *claim, const char *name, const char *value, int64_t ttl, bool 
 	/* blocks the signals, so that an interrupt cannot end us before the lease is revoked */
 	(void) interrupt_fd();
 	lease = grant_lease(ttl, &asked);
-	claim->lease = lease->id;
-	claim->key = ctl_printf("%s/%" PRIx64, name, lease->id);
+	*claim = (Claim){.lease = lease->id, .key = ctl_printf("%s/%" PRIx64, name, lease->id)};
 	keeper_start(&claim->keeper, lease->id, asked + lease->ttl * NS_PER_S, is_patient);
 	await_turn(claim, name, make_key(claim, value));
 }
 
-/* Waits for an interrupt.  Returns false if the lease is lost before. */
+/* Waits for an interrupt.  Returns false if the lease or the key is lost before. */
 static bool
 claim_hold(const Claim *claim)
 {
@@ -334,7 +383,7 @@ run_lock(int argc, char **argv)
 		return run_locked(&claim, argv + 1);
 	claim_print(&claim);
 	if (!claim_hold(&claim))
-		ctl_fail(EXIT_ERROR, "session expired");
+		claim_give_up(&claim, EXIT_ERROR, "session expired");
 	return claim_release(&claim) ? 0 : EXIT_ERROR;
 }
 
@@ -465,6 +514,6 @@ run_elect(int argc, char **argv)
 	claim_take(&claim, argv[0], argv[1], DEFAULT_CLAIM_TTL, false);
 	claim_print(&claim);
 	if (!claim_hold(&claim))
-		ctl_fail(EXIT_ERROR, "elect: session expired");
+		claim_give_up(&claim, EXIT_ERROR, "elect: session expired");
 	return claim_release(&claim) ? 0 : EXIT_ERROR;
 }

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/port/fork.h"
+#include "base/utils/match.h"
 #include "ctl.h"
 #include "supervise.h"
 
@@ -50,22 +51,33 @@ family_add(Descendant **family, pid_t pid)
 	(void) kill(pid, SIGSTOP);
 }
 
-/* Returns the first two IDs in /proc/NAME/stat, or false if the process is gone. */
-static bool
-read_process_ids(const char *name, pid_t *pid, pid_t *parent)
+typedef struct ProcessStatus
 {
-	char path[sizeof("/proc//stat") + NAME_MAX], text[256] = {0};
-	const char *name_end;
-	int file;
+	pid_t pid, parent;  /* 0 if the process is gone */
+	bool is_first;      /* of its PID namespace */
+	bool takes_sigterm; /* it is caught, blocked or pending */
+} ProcessStatus;
 
-	snprintf(path, sizeof(path), "/proc/%s/stat", name);
-	if ((file = open(path, O_RDONLY | O_CLOEXEC)) < 0)
-		return false;
-	(void) !read(file, text, sizeof(text) - 1);
-	close(file);
-	name_end = strrchr(text, ')');
-	return name_end != NULL && sscanf(text, "%d", pid) == 1 &&
-		   sscanf(name_end, ") %*c %d", parent) == 1;
+static ProcessStatus
+read_status(const char *name)
+{
+	ProcessStatus status = {0};
+	char line[512];
+	FILE *file;
+
+	snprintf(line, sizeof(line), "/proc/%s/status", name);
+	if ((file = fopen(line, "re")) == NULL)
+		return status;
+	while (fgets(line, sizeof(line), file) != NULL)
+		if (text_has_prefix(line, "SigCgt:") || text_has_prefix(line, "SigBlk:") ||
+			text_has_prefix(line, "ShdPnd:"))
+			status.takes_sigterm |= strtoull(strchr(line, ':') + 1, NULL, 16) >> (SIGTERM - 1) & 1;
+		else if (text_has_prefix(line, "NSpid:"))
+			status.is_first = strstr(line, "\t1\n") != NULL;
+		else if (sscanf(line, "Pid: %d", &status.pid) != 1)
+			(void) sscanf(line, "PPid: %d", &status.parent);
+	fclose(file);
+	return status;
 }
 
 /*
@@ -76,20 +88,19 @@ static bool
 family_complete(Descendant **family, pid_t adopter)
 {
 	const struct dirent *entry;
-	pid_t pid, parent;
+	ProcessStatus one;
 	DIR *processes;
 
-	if (!read_process_ids("self", &pid, &parent) || pid != getpid() ||
-		(processes = opendir("/proc")) == NULL)
+	if (read_status("self").pid != getpid() || (processes = opendir("/proc")) == NULL)
 		return false;
 	for (bool has_grown = true; has_grown; rewinddir(processes))
 	{
 		has_grown = false;
 		while ((entry = readdir(processes)) != NULL)
-			if (read_process_ids(entry->d_name, &pid, &parent) && !family_has(*family, pid) &&
-				(parent == adopter || family_has(*family, parent)))
+			if ((one = read_status(entry->d_name)).pid != 0 && !family_has(*family, one.pid) &&
+				(one.parent == adopter || family_has(*family, one.parent)))
 			{
-				family_add(family, pid);
+				family_add(family, one.pid);
 				has_grown = true;
 			}
 	}
@@ -122,7 +133,13 @@ terminate_family(pid_t program)
 		if (kill(one->pid, SIGTERM) != 0 && errno != ESRCH)
 			refused = one->pid;
 	for (const Descendant *one = family; one != NULL; one = one->next)
-		(void) kill(one->pid, SIGCONT);
+	{
+		ProcessStatus now = read_status(ctl_printf("%d", (int) one->pid));
+
+		/* The kernel has dropped the signal for such a process, unless it was in sigwait(). */
+		(void) kill(one->pid,
+					is_complete && now.is_first && !now.takes_sigterm ? SIGKILL : SIGCONT);
+	}
 	ctl_complain("the lock is lost: sent SIGTERM to the program");
 	if (!is_complete)
 		ctl_complain("cannot find the program's children without /proc: they may still run");

@@ -11,6 +11,8 @@ import os
 import shutil
 import signal
 import subprocess
+from collections import Counter
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -33,6 +35,8 @@ EMPTY_HASH = b"$2a$06$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfvkgY8jIucDrjc8deX1s."    
 NO_USER = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
 WARNING = "authentication is off, and any client has full access"
 CONDITION = 'rusd_condition{condition="auth-disabled"}'
+MISMATCH = 'rusd_condition{condition="root-password-mismatch"}'
+RECORD = "root-password-hash"
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 
 
@@ -95,6 +99,14 @@ def processes_with(node: Node, text: str) -> list[int]:
     return found
 
 
+def copies(node: Node) -> Counter[str]:
+    found: Counter[str] = Counter()
+    for pid in [node.pid] + children_of(node.pid):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found.update(path.read_text() for path in Path("/proc/%d/fd" % pid).iterdir() if "memfd:rusd-root" in os.readlink(path))
+    return found
+
+
 def test_leaves_no_trace(program: str) -> None:
     """The password is in no process and no server log [auth-6]."""
     if os.geteuid() != 0:
@@ -111,6 +123,7 @@ def test_leaves_no_trace(program: str) -> None:
                 check(not node.logged(part), "the password is in the server log")
             check(not node.logged("unrecognized environment variable"), "the variable is reported as unknown")
             check(accepts(node, PASSWORD), "the password does not work")
+            wait_until(lambda: copies(node) == {"": 2}, "only the postmaster and the collector have the copy, and it is empty")
 
 
 @pytest.mark.smoke
@@ -273,9 +286,9 @@ def test_promoted_standby(program, ctl):
 
 
 def test_file_differs(program: str) -> None:
-    """A change on only one side is reported, also after a restart, and changes no password."""
+    """A change on only one side is reported, and changes no password.  Nor does a restart without a record."""
     def reports(expected: int) -> None:
-        wait_until(lambda: node.metrics().get('rusd_condition{condition="root-password-mismatch"}', 0) == expected, "the condition is %d" % expected)
+        wait_until(lambda: node.metrics().get(MISMATCH, 0) == expected, "the condition is %d" % expected)
 
     def change(old: str, new: str) -> None:
         with connect(node) as client:
@@ -290,6 +303,7 @@ def test_file_differs(program: str) -> None:
         reports(1)
         node.tells("does not hold root's password", "there is no warning")
         node.stop()
+        Path(node.stored, RECORD).unlink(missing_ok=True)
         node.start()
         reports(1)
         check(node.healthy() and not accepts(node, "hunter2") and not node.logged("hunter2"), "the file has another effect")
@@ -306,6 +320,59 @@ def test_file_differs(program: str) -> None:
         reports(1)
         os.remove(path)
         reports(0)
+
+
+@pytest.mark.parametrize("in_file", [True, False], ids=["file", "variable"])
+def test_changed_at_a_restart(program: str, in_file: bool) -> None:
+    """It replaces only the member's own previous password [auth-9]."""
+    def configure(member: Node, password: str) -> None:
+        member.environment = {"ETCD_ROOT_PASSWORD_FILE": write_file(member, password.encode())} if in_file else {"ETCD_ROOT_PASSWORD": password}
+
+    def record(member: Node) -> bytes:
+        path = Path(member.stored, RECORD)
+        return path.read_bytes() if path.exists() else b""
+
+    def restart_with(member: Node, password: str, valid: str) -> None:
+        member.stop(signal.SIGKILL)
+        configure(member, password)
+        cluster.start([member])
+        assert [other for other in ("leaked", "new", "manual", "last") if accepts(member, other)] == [valid]
+        if password != valid:
+            wait_until(lambda: member.metrics().get(MISMATCH) == 1, "the mismatch is reported")
+
+    with Cluster(program, 3, flags=FLAGS) as cluster:
+        first, second, third = members = list(cluster.members.values())
+        for member in members:
+            configure(member, "leaked")
+        cluster.start()
+        wait_until(lambda: all(map(record, members)), "all have seen the match")
+        leaked = record(first)
+        restart_with(second, "new", valid="new")
+        assert not second.logged("does not hold root's password")
+        restart_with(first, "leaked", valid="new")
+        restart_with(third, "last", valid="new")
+        restart_with(first, "new", valid="new")
+        wait_until(lambda: record(first) == record(second) != leaked, "both have recorded the new hash")
+        with connect(first) as client:
+            client.log_in("root", "new")
+            auth(client, "UserChangePassword", name="root", password="manual")
+        restart_with(first, "new", valid="manual")
+        restart_with(second, "last", valid="manual")
+        restart_with(third, "manual", valid="manual")
+        wait_until(lambda: len(record(third)) == len(leaked) and record(third) != leaked, "it has recorded the manual change")
+        restart_with(third, "last", valid="last")
+
+
+def test_changed_before_the_upgrade_is_finished(program: str) -> None:
+    """The previous release would apply the entry unconditionally."""
+    with Node(released(LAST), FLAGS, SET) as node:
+        node.program = program
+        for password in (PASSWORD, "changed"):
+            node.stop()
+            node.environment = {"ETCD_ROOT_PASSWORD": password}
+            node.start()
+        wait_until(lambda: node.metrics().get(MISMATCH) == 1, "the mismatch is reported")
+        assert accepts(node, PASSWORD) and not Path(node.stored, RECORD).exists()
 
 
 def test_forced_and_joined(program: str) -> None:

@@ -47,7 +47,8 @@ enum
 	TRACE_RING = 1 << 5,
 	LOG_PIPES = 1 << 6,  /* their reading ends, and the key of the audit log */
 	WAITER_END = 1 << 7, /* of the channel in startup/waiting.h */
-	RESPONDER_END = 1 << 8
+	RESPONDER_END = 1 << 8,
+	ROOT_COPY = 1 << 9 /* root_password_copy */
 };
 
 typedef enum Signals
@@ -122,6 +123,8 @@ give_up_the_rest(uint32_t keeps, const Connection *connection)
 	}
 	if ((keeps & TOKEN_KEY) == 0)
 		tokens_forget_key();
+	if ((keeps & ROOT_COPY) == 0 && root_password_copy >= 0)
+		(void) close(root_password_copy);
 	if ((keeps & TRACE_RING) == 0)
 		trace_ring_detach();
 	if ((keeps & MEMORY) != 0)

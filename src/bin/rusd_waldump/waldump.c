@@ -326,6 +326,8 @@ json_auth(const EntryBody *body)
 		printf(",\"replaces_all\":true");
 	if ((auth.flags & AUTH_ALLOWS_PASSWORD) != 0)
 		printf(",\"allows_password\":true");
+	if ((auth.flags & AUTH_IF_UNCHANGED) != 0)
+		printf(",\"if_unchanged\":true");
 	if (auth.action == AUTH_ROLE_PERMIT || auth.action == AUTH_ROLE_FORBID)
 	{
 		json_bytes("key", auth.second);

@@ -30,8 +30,8 @@ extern uint32_t turns_most(void);
 extern uint32_t turn_place(const Shm *shm, uint32_t slot);
 
 /* ---- rootpassword.c ---- */
-/* Reads --root-password-file again.  Returns NULL if it matches the hash, or else why not. */
-extern const char *root_password_compare_file(const char hash[PASSWORD_HASH_BYTES]);
+/* Reads --root-password-file or else the copy.  Returns NULL if it matches the hash, or why not. */
+extern const char *root_password_compare(bool reads_file, const char hash[PASSWORD_HASH_BYTES]);
 
 /* ---- token.c: keys of JWTs ---- */
 typedef struct SignMethod SignMethod;

@@ -1,6 +1,6 @@
 /*
  * rootpassword.c
- *	  Reads the root password, and keeps only its hash.
+ *	  Reads the root password, and keeps only its hash in memory.
  *
  * The password is no parameter, so that nothing which shows or copies parameters ever has it.
  * consensus/rootauth.c uses the hash.
@@ -11,6 +11,7 @@
 
 #include <fcntl.h>
 #include <strings.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "api/auth/rootpassword.h"
@@ -35,6 +36,7 @@ typedef struct PasswordText
 static const char *const variables[] = {"ETCD_ROOT_PASSWORD", "RUSD_ROOT_PASSWORD"};
 
 static char root_hash[PASSWORD_HASH_BYTES];
+int root_password_copy = -1;
 
 /* Returns the value if `entry` of the environment sets one of the variables. */
 static const char *
@@ -160,6 +162,10 @@ root_password_load(bool allows_empty_path)
 	if (text.source != NULL && text.error == NULL &&
 		password_hash(text.bytes, password_cost(), NULL, root_hash) != RUSD_OK)
 		text.error = "could not hash the password";
+	if (text.source != NULL && text.error == NULL && config.auto_enable_auth &&
+		((root_password_copy = memfd_create("rusd-root", MFD_CLOEXEC)) < 0 ||
+		 write(root_password_copy, text.bytes, strlen(text.bytes)) < 0))
+		text.error = strerror(errno);
 	explicit_bzero(text.bytes, sizeof(text.bytes));
 	if (text.error != NULL)
 		log_error("cannot use the root password", LOG_TEXT("source", text.source),
@@ -180,11 +186,14 @@ root_password_forget(void)
 }
 
 const char *
-root_password_compare_file(const char hash[PASSWORD_HASH_BYTES])
+root_password_compare(bool reads_file, const char hash[PASSWORD_HASH_BYTES])
 {
 	PasswordText text = {.source = NULL};
 
-	read_password_file(&text, config.root_password_file);
+	if (reads_file)
+		read_password_file(&text, config.root_password_file);
+	else if (lseek(root_password_copy, 0, SEEK_SET) == 0)
+		text.length = (size_t) Max(read(root_password_copy, text.bytes, TEXT_BYTES), 0);
 	if (text.error == NULL)
 		text.error = parse_text(&text);
 	if (text.error == NULL && password_check(text.bytes, password_cost(), hash, false) != RUSD_OK)

@@ -697,6 +697,7 @@ collector_main(void (*check)(void))
 			is_woken = latch_wait(my_latch, COLLECT_INTERVAL_MS, WAIT_EVENT_COLLECTOR_MAIN);
 	}
 	collect(&collector);
+	check();
 	save(&collector, true);
 	_exit(0);
 }

@@ -136,6 +136,7 @@ raft_main(void)
 		.archive_timeout_ns = config_archives() ? (uint64_t) config.archive_timeout : 0,
 		.level_delay_ns = (uint64_t) config.level_delay,
 		.root_password_hash = root_password_hash(),
+		.previous_root_hash = *root_password_previous != '\0' ? root_password_previous : NULL,
 		.auto_auth = config.auto_enable_auth,
 		.request_max = consensus_request_max(&my_shm->layout),
 		.publication = encode_publication(my_shm->recovered->member_id)};

@@ -19,7 +19,12 @@ extern const char *root_password_hash(void);
 /* Erases the hash from this process. */
 extern void root_password_forget(void);
 
-/* Raises or clears CONDITION_ROOT_PASSWORD_MISMATCH.  Called periodically; may run bcrypt. */
+/* A memory file with the password, or -1.  The collector empties it after a match [auth-6]. */
+extern int root_password_copy;
+/* [auth-9] The hash of this member's previous password, or "" if the postmaster finds no change. */
+extern char root_password_previous[];
+extern void root_password_find_previous(void);
+/* Records a match with the stored password, or reports a mismatch.  May run bcrypt. */
 extern void root_password_watch(void);
 
 #endif /* AUTH_ROOTPASSWORD_H */

@@ -50,7 +50,7 @@ RUSD_CONDITION(SNAPSHOT_FAILING, "snapshot-failing", WARNING, MEMBER, "a snapsho
 RUSD_CONDITION(SNAPSHOT_NO_SPACE, "snapshot-no-space", UNFIT, NONE, "waiting for disk space to receive a snapshot; this member cannot catch up until its disk can hold a second copy of the data")
 RUSD_CONDITION(WAITING_TO_START, "waiting-to-start", UNREADY, NONE, "waiting for other members before it can start")
 RUSD_CONDITION(AUTH_DISABLED, "auth-disabled", WARNING, NONE, "authentication is off although a root password is configured: run rusdctl auth enable, or remove the setting; the server log has the commands")
-RUSD_CONDITION(ROOT_PASSWORD_MISMATCH, "root-password-mismatch", NOTICE, NONE, "--root-password-file does not hold the password of root; the stored one remains valid: run rusdctl user passwd root as the server log says, or correct the file")
+RUSD_CONDITION(ROOT_PASSWORD_MISMATCH, "root-password-mismatch", NOTICE, NONE, "--root-password-file or ETCD_ROOT_PASSWORD does not hold the password of root; the stored one remains valid: run rusdctl user passwd root as the server log says, or correct the setting")
 RUSD_CONDITION(MEMBERSHIP_PENDING, "membership-pending", WARNING, NONE, "the members differ from the declared list: see rusdctl member declare and the server log")
 RUSD_CONDITION(MEMBERS_FILE_PENDING, "members-file-pending", WARNING, NONE, "--members-file is unusable or differs from the declared list: see the server log; the declared list stays in force")
 RUSD_CONDITION(INITIAL_CLUSTER_STALE, "initial-cluster-stale", WARNING, NONE, "--initial-cluster lacks members of this cluster, which is unsafe if this member loses its volume: update the flag and restart")

@@ -93,6 +93,6 @@ RUSD_FILE(ERASE_FILE, "", OWN,
 RUSD_FILE(SCRUB_FILE, "", OWN, "progress of the background scrub", "checkpointer", "permanent")
 RUSD_FILE(FIGURES_FILE, "", OWN, "statistics of the last week", "collector", "permanent")
 RUSD_FILE(TIMELINE_FILE, "", OWN, "times of revisions, and large deletes", "collector", "permanent")
-RUSD_FILE("fixtures", "", SHARED, "generated certificates; next to `member`",
-		  "`--auto-tls`, `--peer-auto-tls`", "permanent")
+RUSD_FILE("root-password-hash", "", OWN, "root's stored hash when it last matched this member's root password", "collector", "permanent")
+RUSD_FILE("fixtures", "", SHARED, "generated certificates; next to `member`", "`--auto-tls`, `--peer-auto-tls`", "permanent")
 #undef RUSD_FILE

@@ -110,6 +110,9 @@ auth_user_password(AuthChange *change, Status *verdict)
 
 	if (status != RUSD_OK || *verdict != RUSD_OK)
 		return status;
+	if ((change->entry.flags & AUTH_IF_UNCHANGED) != 0 &&
+		compare_bytes(user.hash, change->entry.third) != 0)
+		return RUSD_OK;
 	if ((change->entry.flags & AUTH_ALLOWS_PASSWORD) != 0)
 		user.no_password = false;
 	/* The new password is ignored if the user was created without one (AUTH-14). */

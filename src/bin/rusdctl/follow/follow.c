@@ -30,6 +30,8 @@
 #define REPORT_INTERVAL_NS (30 * NS_PER_S)
 /* Each connection is verified, so a standby tries all endpoints at most this often. */
 #define RECONNECT_INTERVAL_NS (500 * NS_PER_MS)
+/* While the old members stop, this bounds the time in which a change of users goes unseen. */
+#define USERS_POLL_MS 10
 /* The --stop-command with which the operator stops the old members. */
 #define STOP_BY_HAND "true"
 
@@ -575,6 +577,8 @@ static struct
 	int64_t began;         /* when our alarm was first requested */
 	int64_t revision;      /* the old cluster's final revision */
 	SourceMembers members; /* the endpoints that must be down before the promotion */
+	CopiedUsers users;     /* what the new cluster has */
+	bool has_stale_users;  /* the old cluster has changed them since */
 } cutover;
 
 /* ---- the alarm ---- */
@@ -690,6 +694,36 @@ check_alarms(void)
 
 /* ---- the switch ---- */
 
+/* Copies users that change despite the alarm.  Returns false if no old member has responded. */
+static bool
+poll_users(void)
+{
+	const Etcdserverpb__AuthStatusResponse *old = NULL;
+	int64_t deadline = target.deadline;
+
+	(void) poll(NULL, 0, USERS_POLL_MS);
+	if (source.client == NULL && source.watch != NULL)
+		source_end_watch();
+	failover_reset(&source.failover);
+	if (source.client != NULL || source_connect())
+		old = source_users(cutover.users);
+	if (old == NULL && source_wants_credentials())
+		ctl_fail(EXIT_ERROR, "the old cluster's users cannot be copied: %s", source.why);
+	if (old == NULL)
+		return false;
+	if (old->authrevision != cutover.users.revision || old->enabled != cutover.users.is_enabled)
+	{
+		target.deadline = client_now() + ctl.command_timeout;
+		/* Only the connection with the watch has been verified. */
+		if (source.watch != NULL || history_verify(scratch_path()) > 0)
+			follow_users(scratch_path());
+		cutover.users = target_begin();
+		target.deadline = deadline;
+	}
+	cutover.has_stale_users = source.client == NULL;
+	return true;
+}
+
 /* A person gets unlimited time to stop a member, unless --command-timeout was given. */
 static void
 await_members_down(bool is_by_hand)
@@ -718,8 +752,9 @@ await_members_down(bool is_by_hand)
 			target.deadline = client_now() + ctl.command_timeout;
 		if (client_now() >= target.deadline)
 			ctl_fail(EXIT_ERROR, "after --stop-command, %s", why);
+		for (int64_t end = client_now() + NS_PER_S / 2; poll_users() && client_now() < end;)
+			;
 		ctl_release(mark);
-		ctl_pause();
 		follow_check_interrupts();
 	}
 }
@@ -737,18 +772,26 @@ stop_members(const char *command)
 	const char *why = NULL;
 	Program program;
 
+	cutover.users = target_begin();
+	/* Members that --from omits accept changes too. */
+	source.failover.endpoints = ctl.endpoints = (char **) (uintptr_t) cutover.members.endpoints;
+	source.failover.count = ctl.endpoint_count = cutover.members.count;
 	cutover.is_stopping = true;
 	if (program_start(&program, argv, NULL, 0, &why))
 	{
 		wait_fds[0].fd = program.fd;
-		while (poll(wait_fds, lengthof(wait_fds), -1) < 0 && errno == EINTR)
-			;
+		for (const void *mark = ctl_mark(); poll(wait_fds, lengthof(wait_fds), 0) <= 0;
+			 ctl_release(mark))
+			(void) poll_users();
 		follow_check_interrupts();
 		(void) program_end(&program, &why);
 	}
 	if (why != NULL)
 		ctl_complain("--stop-command failed: %s", why);
 	await_members_down(strcmp(command, STOP_BY_HAND) == 0);
+	if (cutover.has_stale_users)
+		ctl_fail(EXIT_ERROR, "the last changes of users could not be copied: restart the old "
+							 "members, or repeat those changes after the switch");
 }
 
 /* Call before a switch.  `from` is the value of --from, for suggested commands. */

@@ -426,29 +426,13 @@ discovery_is_plain(void)
 }
 
 static bool
-has_plain_url(const char *list)
-{
-	ConfigUrl urls[CONFIG_URLS_MAX];
-	int count = config_urls(list, urls, CONFIG_URLS_MAX);
-
-	for (int i = 0; i < count; i++)
-		if (!config_url_has_tls(&urls[i]))
-			return true;
-	return false;
-}
-
-static bool
 has_plain_peer_url(void)
 {
-	char error[CONFIG_ERROR_SIZE];
-	InitialUrl item;
-	ConfigUrl url;
+	const char *urls =
+		config_keep_formatted("%s,%s,%s", config.listen_peer_urls,
+							  config.initial_advertise_peer_urls, config.initial_cluster);
 
-	for (const char *rest = config.initial_cluster; config_next_initial(&rest, &item);)
-		if (config_url_parse(item.url, item.url_length, &url, error) && !config_url_has_tls(&url))
-			return true;
-	return has_plain_url(config.listen_peer_urls) ||
-		   has_plain_url(config.initial_advertise_peer_urls);
+	return strcasestr(urls, "http://") != NULL || strcasestr(urls, "unix://") != NULL;
 }
 
 static bool

@@ -384,6 +384,85 @@ needed_wal_stays_until_it_is_released(void **state)
 	}
 }
 
+/* [pagecache-22] The second erasure is deferred, and lasts beyond another checkpoint. */
+static void
+either_control_copy_suffices(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+
+	start(node, pair->disks[0]);
+	for (uint64_t round = 0; round < 4; round++)
+	{
+		SimInode *control;
+		RootState root;
+		uint32_t hash;
+
+		write_secrets(node);
+		remove_secrets(node);
+		hold_wal(node, true, round < 2 ? 0 : node->index);
+		assert_int_equal(defragment_and_wait(node), RUSD_OK);
+		if (round >= 2)
+		{
+			assert_int_equal(put(node, 1, round, 30), RUSD_OK);
+			assert_int_equal(commit(node), RUSD_OK);
+			assert_int_equal(checkpoint(node), RUSD_OK);
+			hold_wal(node, true, 0);
+			play_for(node, SECOND);
+		}
+		hash = state_hash(node, &root);
+		control = sim_disk_inode(node->disk, CONTROL_FILE);
+		assert_memory_equal(control->durable, control->durable + CONTROL_COPY_BYTES,
+							CONTROL_COPY_BYTES);
+		control->live[round % 2 * CONTROL_COPY_BYTES] ^= 1;
+		control->durable[round % 2 * CONTROL_COPY_BYTES] ^= 1;
+		restart_after(node, false);
+		assert_int_equal(commit(node), RUSD_OK);
+		assert_erased(node, hash);
+	}
+}
+
+/* [wal-15] After a full disk, any segment that raft leaves may be removed. */
+static void
+a_full_disk_costs_the_archive_nothing(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+	uint64_t first;
+
+	start(node, pair->disks[0]);
+	atomic_store(&node->shm->requests->room_wanted, 1);
+	assert_int_equal(put(node, 1, 1, 30), RUSD_OK);
+	assert_int_equal(commit(node), RUSD_OK);
+	atomic_store(&node->shm->requests->room_wanted, 0);
+	hold_wal(node, true, first = node->index);
+	assert_int_equal(defragment_and_wait(node), RUSD_OK);
+	play_for(node, 5 * SECOND);
+	assert_true(node->shm->segments->compacted < first && has_file(node->disk, ERASE_FILE));
+	hold_wal(node, true, node->index + 1);
+	node->now_ns += 600 * SECOND;
+	play_for(node, 5 * SECOND);
+	assert_true(node->shm->segments->compacted >= first && !has_file(node->disk, ERASE_FILE));
+}
+
+/* Preparing segments for new writes is no progress of an erasure that waits. */
+static void
+steady_writes_do_not_delay_the_response(void **state)
+{
+	Pair *pair = *state;
+	Node *node = &pair->source;
+
+	start(node, pair->disks[0]);
+	hold_wal(node, true, 1);
+	assert_int_equal(defragment(node), RUSD_OK);
+	for (uint64_t turn = 0; !has_file(node->disk, ERASE_FILE); turn++)
+	{
+		assert_true(turn < 500);
+		assert_int_equal(put(node, 1, turn, 12000), RUSD_OK);
+		assert_int_equal(play_turn(node), RUSD_OK);
+	}
+}
+
 /* With any amount of free space, the member survives, and reports success only for an erasure. */
 static void
 a_full_disk_does_not_stop_the_member(void **state)
@@ -476,6 +555,11 @@ main(void)
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(a_reader_keeps_its_pages, pair_set_up, pair_tear_down),
 		cmocka_unit_test_setup_teardown(needed_wal_stays_until_it_is_released, pair_set_up,
+										pair_tear_down),
+		cmocka_unit_test_setup_teardown(either_control_copy_suffices, pair_set_up, pair_tear_down),
+		cmocka_unit_test_setup_teardown(a_full_disk_costs_the_archive_nothing, pair_set_up,
+										pair_tear_down),
+		cmocka_unit_test_setup_teardown(steady_writes_do_not_delay_the_response, pair_set_up,
 										pair_tear_down),
 		cmocka_unit_test_setup_teardown(a_full_disk_does_not_stop_the_member, pair_set_up,
 										pair_tear_down),

@@ -191,6 +191,7 @@ static Status
 checkpoint_finish(Checkpointer *checkpointer)
 {
 	Shm *shm = checkpointer->shm;
+	const ShmErasure *erasure = &shm->requests->erasure;
 	bool is_install = checkpointer->new_record.generation != checkpointer->record.generation;
 	Status status;
 
@@ -200,6 +201,10 @@ checkpoint_finish(Checkpointer *checkpointer)
 	if (status != RUSD_OK)
 		return status;
 	INJECT("checkpoint-after-control");
+	/* [pagecache-22] The record is durable, so a full disk must not abort this checkpoint. */
+	if ((erasure->pages_done != erasure->wanted || erasure->wal_done != erasure->wanted) &&
+		control_rewrite(checkpointer->fs, &checkpointer->new_record) == RUSD_IO)
+		return RUSD_IO;
 	if (is_install)
 		generation_change(checkpointer);
 	checkpointer->record = checkpointer->new_record;

@@ -411,6 +411,8 @@ scrub_erase_step(Checkpointer *checkpointer)
 		checkpointer->erase_request = wanted;
 		checkpointer->erase_root = checkpointer->record.root.number;
 		erasure->unsealed = erasure->unsealed_birth = *next = 0;
+		if (checkpoint_control_rewrite(checkpointer) == RUSD_IO) /* [pagecache-22] */
+			return RUSD_IO;
 	}
 	for (uint32_t i = 0; i < 4 * RUN_PAGES && status == RUSD_OK; i++, *next += status == RUSD_OK)
 	{

@@ -831,6 +831,15 @@ finds_room(WalSupply *supply)
 	return supply->has_found;
 }
 
+/* A checkpoint needs the spare's space.  While nothing is kept, a switch would cost the archive. */
+static bool
+may_erase(const WalSupply *supply)
+{
+	return !spare_is_wanted(supply) &&
+		   (supply->shm->positions->archive_needed == 0 ||
+			supply->clock->monotonic_ns(supply->clock) >= supply->keep_at);
+}
+
 /* [wal-15] Runs while no file has to be prepared. */
 static Status
 erase_step(WalSupply *supply, const Shm *shm)
@@ -875,7 +884,9 @@ follow_erasure(WalSupply *supply, ShmErasure *erasure, bool has_worked)
 	}
 	if (unlikely(supply->erase_end != 0) && has_worked)
 	{
-		erasure->deadline_ns = supply->clock->monotonic_ns(supply->clock) + ERASURE_TIMEOUT_NS;
+		/* Later segments are prepared for new writes, which may never end. */
+		if (supply->current <= supply->erase_end)
+			erasure->deadline_ns = supply->clock->monotonic_ns(supply->clock) + ERASURE_TIMEOUT_NS;
 		latch_set(&supply->shm->latches[PROC_RAFT]);
 	}
 }
@@ -911,7 +922,7 @@ wal_supply_step(WalSupply *supply, bool busy, const char **what, int *error)
 			 supply->clock->monotonic_ns(supply->clock) >= supply->spare_at &&
 			 next_is_untouched(supply))
 		status = give_up_spare(supply);
-	else if (unlikely(supply->erase_end != 0) && wanted == WANT_NOTHING)
+	else if (unlikely(supply->erase_end != 0) && wanted == WANT_NOTHING && may_erase(supply))
 		status = erase_step(supply, supply->shm);
 	else if (wanted == WANT_NOTHING || !may_fill(supply, due))
 	{

@@ -100,7 +100,7 @@ def test_existing_cluster(options) -> None:
         lose_volume(pods.all[0])
         pods.launch(pods.all[0])
         wait_until(lambda: any(m.logged("member remove %x " % lost) for m in pods.all[1:3]), "the leader advises the removal", every=0.2)
-        check(wait_until(pods.voters, "the members are listed")["m0"] == lost and pods.all[0].is_empty(), "an empty machine has replaced a voter")
+        check(wait_until(pods.voters, "the members are listed")["m0"] == lost and not os.path.exists(pods.all[0].stored + "/control"), "an empty machine has replaced a voter")
         pods.must("member", "remove", "%x" % lost)
         pods.settle()
         check(len(pods.must("member", "list").splitlines()) == 4, "the operator's learner was removed")

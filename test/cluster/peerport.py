@@ -14,7 +14,6 @@ import http.server
 import json
 import queue
 import shutil
-import signal
 import socket
 import struct
 import subprocess
@@ -234,18 +233,18 @@ def test_the_key_stays_inside(options, tmp_path):
 
 
 def test_lost_copies(program):
-    """Either file suffices for a repair, and brings the other back."""
-    with Cluster(program, 2) as cluster:
+    """Either file suffices for a repair, and brings the other back.  Without wal/state a member does not vote, so it needs two peers."""
+    with Cluster(program, 3) as cluster:
         cluster.start()
         member = cluster.members["m1"]
         secret = secret_of(member)
         for lost in "state", "key":
-            member.stop(signal.SIGKILL)
+            member.stop()
             for path in [Path(member.stored, "wal", lost), *Path(member.stored).glob("data.*")]:
                 path.unlink()
             member.start()
             assert secret_of(member) == secret_of(member, "key") == secret
-        assert not member.logged("peer key")
+        assert count(member, "starting without a store") == 2 and not member.logged("peer key")
 
 
 def test_exemption_ends_with_the_first_start(program):

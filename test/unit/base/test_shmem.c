@@ -21,6 +21,7 @@
 #include "base/ipc/link.h"
 #include "base/ipc/logtimes.h"
 #include "base/ipc/marks.h"
+#include "base/ipc/peerkey.h"
 #include "base/ipc/positions.h"
 #include "base/ipc/reachability.h"
 #include "base/ipc/repairs.h"

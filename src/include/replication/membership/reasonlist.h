@@ -32,7 +32,7 @@ START_REASON(TWO_HISTORIES, "two-histories", BLOCK, "A listed member or a second
 	"compare the members with `ETCDCTL_ENDPOINTS= rusdctl endpoint status --endpoints=MEMBERS`, and stop the members of the unwanted cluster")
 START_REASON(INVITED, "invited", JOIN, "The leader has added this member's candidate ID", "joining cluster <detail>", "")
 START_REASON(BEING_ADDED, "being-added", WAIT, "The leader calls, but has not added it yet",
-	"the leader of cluster <detail> adds this member once a majority of the voters is up to date", "")
+	"the leader of cluster <detail> adds this member once a majority of the voters is up to date, unless its server log asks for a removal first", "")
 START_REASON(NOT_REPLACED, "not-replaced", BLOCK, "No leader calls, and a member has run at this URL",
 	HAS_NO_DATA "but the cluster has it as member <detail>, and the leader has not offered to replace it",
 	CHECK_VOLUME "; if it is lost, and this member is not declared or an upgrade is not finalized, run `ETCDCTL_ENDPOINTS= rusdctl member remove <detail> --endpoints=OTHER_MEMBER`, then add it again with `<member add>`")

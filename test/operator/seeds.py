@@ -90,9 +90,10 @@ def test_fresh_seeds(program, directory, run_tap):
     "members=1 state=auto archive=yes: audit; rewind gap; rewind level; rewind time",
     "members=3 state=auto archive=bucket auto-restore=yes: mark; audit; stop m1; stop m2; stop m3; set-aside m1; set-aside m2; target revision; "
     "recover m1,m2,m3; write",
-    "members=1 state=auto archive=command: audit; snapshot; wipe m1; restore m1 both 1 m1; start m1; audit; snapshot; read-archive 0 1 2 3"],
+    "members=1 state=auto archive=command: audit; snapshot; wipe m1; restore m1 both 1 m1; start m1; audit; snapshot; read-archive 0 1 2 3",
+    "members=1 state=auto archive=command: audit; snapshot; wipe m1; restore m1 snapshot 1 m1; start m1; audit; wipe m1; start m1; read-archive"],
     ids=["reverted-volume", "reverted-and-forced", "staging-and-returning-mount", "retention-and-deletion", "restored-standby", "standby-within-first-copy",
-         "failed-restores", "forgotten-member", "command-and-readers"])
+         "failed-restores", "forgotten-member", "command-and-readers", "readers-after-choice"])
 def test_archive_plan(program, directory, steps):
     """Shorter than the archive seeds, which the long tier runs."""
     if not re.search("archive=(yes|command)", steps) and not shutil.which("rclone"):

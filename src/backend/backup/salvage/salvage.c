@@ -224,14 +224,15 @@ read_claimed_history(Directory *directory)
 	return claim.history_id;
 }
 
+/* A history's last directory is empty after a choice, so its earlier ones count too. */
 static void
 consider_history(Catalog *catalog, uint64_t id, const CatalogHistory **newest)
 {
-	CatalogHistory *history = catalog_find(catalog, id);
-
-	if (history != NULL && (*newest == NULL || history->sequence > (*newest)->sequence) &&
-		catalog_measure(catalog, history)->has_files)
-		*newest = history;
+	for (uint32_t i = catalog->history_count; i-- > 0 && id != 0;)
+		if (catalog->histories[i].id == id &&
+			(*newest == NULL || catalog->histories[i].sequence > (*newest)->sequence) &&
+			catalog_measure(catalog, &catalog->histories[i])->has_files)
+			*newest = &catalog->histories[i];
 }
 
 /* [salvage-7] Returns the newest archived history that a member has belonged to, or 0. */

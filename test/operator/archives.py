@@ -244,13 +244,14 @@ def check_not_usurped(world: World, owners: list[Machine]) -> None:
 
 def check_retention(world: World, archive: str, revision: int | None = None) -> None:
     """With daily backups, a run is far shorter than the recovery window, so a revision that was restorable stays so."""
-    def restores(wanted: int) -> bool:
-        """After a rollback of all volumes, a restore asks which directory is meant."""
-        arguments = copy_archive(world, archive), "right", "--to-revision=%d" % wanted
-        failure = restore(world, *arguments)
-        if failure and "another cluster ran at the same time" in failure:
-            world.run_shell(commands_in(failure, "snapshot choose")[0].text, "proof")
-            failure = restore(world, *arguments)
+    def restores(wanted: int, choose: str | None = None) -> bool:
+        """After a rollback of all volumes, or next to another cluster, a restore asks which directory is meant."""
+        copy = copy_archive(world, archive)
+        if choose:
+            world.run_shell(choose, "proof")
+        failure = restore(world, copy, "right", "--to-revision=%d" % wanted)
+        if failure and not choose and (offered := commands_in(failure, "snapshot choose")):
+            return any(restores(wanted, command.text) for command in offered)
         choices = commands_in(failure, "snapshot restore") if failure and "another history has reached it too" in failure else []
         for choice in choices:
             shutil.rmtree(world.proof.data, ignore_errors=True)

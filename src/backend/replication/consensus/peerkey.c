@@ -86,9 +86,3 @@ peer_key_step(Consensus *c)
 		setup->look_at_ns = c->now_ns + LOOK_EVERY_NS;
 	report_exemption(c, &key);
 }
-
-bool
-peer_key_delays_serving(const Consensus *c)
-{
-	return c->options.uses_peer_key && c->level >= LEVEL_PEER_KEY && c->peer_key.look_at_ns == 0;
-}
